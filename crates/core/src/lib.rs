@@ -4,6 +4,7 @@
 //! state, the same answers and the same digest. So this crate has no IO, no clock, no randomness,
 //! no threads and no hash maps with a random seed; it is `no_std`, so the compiler enforces that.
 //! Message bodies never come in: the state refers to them by their place in the log ([`BodyRef`]).
+//! Old parts of streams' indexes are in the log, too, and a [`PageSource`] reads them.
 //!
 //! `apply` is total. A command that cannot be done is a [`Rejection`], a value, and changes
 //! nothing; a panic here would take every replica down, again at every replay.
@@ -83,6 +84,7 @@ pub use data::membership::{
     GroupName, GroupPhase, MemberProfile, MemberRef, MemberRefusal, MemberRow, MembershipRow,
 };
 pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
+pub use data::pages::{PageContents, PageKey, PageKind, PageRef, PageRow, PagedBodies};
 pub use data::partitions::{
     Compacted, KeyWait, PartitionRun, PartitionView, Piece, PositionRow, SequenceKey,
     SequenceLosses, SequenceRow, SequencedBatch,
@@ -122,9 +124,11 @@ pub use data::{
 };
 pub use filters::json_values;
 pub use messages::live_counts::Surveyor;
+pub use messages::pages::{Page, PageSource};
 pub use queries::caps::{CapHolder, CapView};
 pub use queries::compaction::DueCompaction;
 pub use queries::holders::{HolderCount, HolderView};
+pub use queries::pages::{PageCursor, PageSearch};
 pub use queries::places::{NamedView, PendingView};
 pub use queries::runs::MessageRun;
 pub use queries::status::{DeliveryStatus, Search, Stage, StatusKey, StatusView};

@@ -1,7 +1,8 @@
 //! What a backlog costs in the state machine: bytes per message by a counting allocator, held to a bound
 //! each, and CPU time per message; then what it costs to write the state as rows, to read it back and to
 //! purge the queue. `TICKETRAIL_BACKLOG_MESSAGES=10000000 cargo test --release -p ticketrail-core-tests --test
-//! backlog -- --nocapture` is the long form. `TICKETRAIL_KEPT_MESSAGES` sets another number for streams.
+//! backlog -- --nocapture` is the long form. `TICKETRAIL_KEPT_MESSAGES` sets another number for streams, and
+//! `TICKETRAIL_PAGED_MESSAGES` for a stream whose index is in pages.
 #![allow(clippy::unwrap_used)]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -299,6 +300,7 @@ fn a_message_costs_little() {
     with_ids(n);
     with_keys(n);
     record_batches(n);
+    in_pages(std::env::var("TICKETRAIL_PAGED_MESSAGES").map_or(1_000_000, |n| n.parse().unwrap()));
     kept_results("kept results of 100 B", n.max(100_000), false, 100.0);
     kept_results("kept results of 100 B, an id each", n, true, 300.0);
     idle_schedules(100_000);
@@ -409,6 +411,54 @@ fn record_batches(n: u64) {
         );
         bench.report(what, records, bound);
     }
+}
+
+/// Single messages of different sizes with a key each, in an entry each and in 3 partitions. Pages are made as a leader with an archive does.
+fn in_pages(n: u64) {
+    let mut bench = Bench::with_stream(u64::MAX);
+    let changes = QueueChanges {
+        partitions: Some(Some(3)),
+        ..QueueChanges::default()
+    };
+    bench.apply(vec![Command::UpdateQueue(UpdateQueue {
+        namespace: "default".into(),
+        queue: name(0),
+        changes,
+        revision: None,
+    })]);
+    assert_eq!(bench.state.partition_count(QueueId(1)), 3);
+    for k in 1..=n {
+        let mut one = publish(0, 1, PLAIN).publish().unwrap().clone();
+        one.keys = vec![Some(KeyHash::new(digest::word(1, bench.index)))];
+        one.runs[0].bytes = 100 + digest::word(2, k) % 100;
+        bench.apply(vec![Command::Publish(one)]);
+        let mut at = (k.is_multiple_of(20_000) || k == n).then(PageCursor::default);
+        while let Some(step) =
+            at.and_then(|at| bench.state.find_page(at, limits::PAGE_ITEMS, u64::MAX))
+        {
+            at = Some(step.next);
+            if let Some((page, _)) = step.found {
+                assert_eq!(
+                    bench.apply(vec![Command::PageIndex(page)]).outcomes,
+                    [Outcome::Done]
+                );
+            }
+        }
+    }
+    bench.state.drain_changes(|_, _| {});
+    // What is not in a page yet takes up to 300 KB, so only a long stream shows the cost of a message.
+    let held = (HELD.load(Relaxed) - bench.before) as f64;
+    let pages = bench.state.page_count();
+    println!(
+        "{:<42} {:>7.2} B/msg, {pages} pages, {}",
+        "kept in pages, a key each",
+        held / n as f64,
+        bench.to_rows_and_back()
+    );
+    assert!(
+        held <= 0.5 * n as f64 + 300_000.0,
+        "{held} bytes for {n} messages"
+    );
 }
 
 fn with_keys(n: u64) {

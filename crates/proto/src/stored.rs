@@ -20,6 +20,7 @@ mod kept_bodies;
 mod labels;
 mod membership;
 mod message;
+mod pages;
 mod partitions;
 mod parts;
 mod policies;
@@ -52,5 +53,6 @@ pub use message::{
     adopt_message, correction_of, decode_message, encode_corrected, encode_message,
     has_ordering_key, without_correction,
 };
+pub use pages::{decode_page, encode_page};
 pub use row::{decode_row, encode_row};
 pub use row_key::{decode_row_key, encode_row_key};

@@ -18,7 +18,7 @@
 //! | `runtime` | threads, time and watch channels, which the simulator replaces |
 //! | `wire` | the messages between replicas, and [`Transport`] |
 //! | `log` | Raft's log, and reads from the disk |
-//! | `state` | the applied state, who waits for it, pins on bodies, and the comparison of digests |
+//! | `state` | the applied state, who waits for it, pins on bodies, the pages of indexes, and the comparison of digests |
 //! | `snapshot` | snapshot files, and the holds of their readers |
 //! | `state_machine` | openraft's state machine over `state` and `snapshot` |
 //! | `compaction` | moving live bodies out of files that are mostly dead |

@@ -121,8 +121,15 @@ impl Replica {
         );
         applied.replaced = restored.rewrite;
         let replay_upto = storage.log.state().last.map(|last| last.index);
-        let mut shared =
-            ReplicaState::new(config.node_id, clock::<R>(), sink, applied, replay_upto);
+        let pages = start::pages(&config, storage.log.clone(), snapshot_files.clone());
+        let mut shared = ReplicaState::new(
+            config.node_id,
+            clock::<R>(),
+            sink,
+            applied,
+            pages,
+            replay_upto,
+        );
         shared.offloaded = snapshot_files.offloaded.clone();
         shared.planted_divergence = config.planted_divergence;
         let shared = Arc::new(shared);
@@ -347,6 +354,12 @@ impl Replica {
     #[must_use]
     pub fn figures(&self) -> Figures {
         Figures::of(&self.shared.counts, &self.log, &self.body_reads, self.now())
+    }
+
+    /// How many pages of streams' indexes this process has read from the disk.
+    #[must_use]
+    pub fn page_reads(&self) -> u64 {
+        self.shared.pages.reads.load(Ordering::Relaxed)
     }
 
     /// The maximum size of a log entry in bytes.

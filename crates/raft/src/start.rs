@@ -1,14 +1,18 @@
 //! Builds the state that Raft starts with: from the disk, and from a peer if the disk is not enough.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ticketrail_core::NodeId;
+use ticketrail_storage::Log;
 
 use crate::checkpoint::restore::{self, Restored};
 use crate::config::ReplicaConfig;
 use crate::error::StartError;
 use crate::folders::Storage;
 use crate::runtime::Runtime;
+use crate::snapshot::files::SnapshotFiles;
+use crate::state::pages::PageCache;
 use crate::transfer::{Fetcher, rejoin};
 
 /// Restores the state from disk. If it is lost or has diverged, first fetches a peer's snapshot, however long that takes.
@@ -40,6 +44,19 @@ pub(crate) async fn restored<R: Runtime>(
     let counted = &fetcher.counts.replaced_lost;
     counted.fetch_add(1, Ordering::Relaxed);
     restore::restore(&mut *storage.checkpoint, files, &storage.log)
+}
+
+/// The source of the state's pages. A node that has lost one lacks a part of its state, which only a peer can replace.
+pub(crate) fn pages(config: &ReplicaConfig, log: Log, files: Arc<SnapshotFiles>) -> Arc<PageCache> {
+    let has_peers = config.rejoin_from.iter().any(|id| *id != config.node_id);
+    PageCache::new(
+        move |index| log.read_body(index).map_err(|error| error.to_string()),
+        move || {
+            if has_peers && let Err(error) = files.mark_wrong() {
+                tracing::error!(%error, "the loss of a page could not be recorded");
+            }
+        },
+    )
 }
 
 /// Replaces a diverged state with a peer's snapshot. The marker file is removed last, so that no crash lets the node start with the bad state.

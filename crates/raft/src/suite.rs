@@ -49,6 +49,7 @@ impl StoreBuilder<Types<NodeRuntime>, LogStore<NodeRuntime>, Machine<NodeRuntime
             Arc::new(Default::default),
             Arc::new(NoSink),
             applied,
+            crate::state::pages::PageCache::empty(),
             None,
         );
         let machine = Machine::new(

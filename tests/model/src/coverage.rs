@@ -79,7 +79,7 @@ names! {
     UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
     UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions, ChangePolicies,
     RemoveRecords, NoteCompaction, InitTransactional, AddToTransaction, AddPositions, EndTransaction, AbortTransaction,
-    ReplaceBindings, ChangeArchive
+    ReplaceBindings, ChangeArchive, PageIndex
 }
 
 names! {

@@ -263,6 +263,8 @@ impl Model {
             Command::RetireNode(c) => self.retire_node(c),
             Command::SetTlsPolicy(c) => Ok(self.set_tls_policy(c)),
             Command::ChangeArchive(c) => self.change_archive(position.index, c),
+            // Only the core can make a page's checksum, and its test `pages_change_no_answer` covers those.
+            Command::PageIndex(_) => Err(normal::invalid("page")),
             Command::CreateUser(c) => self.create_user(c),
             Command::UpdateUser(c) => self.update_user(c),
             Command::AddSecret(c) => self.add_secret(c),

@@ -7,6 +7,7 @@
 mod calls;
 mod delete;
 mod follow;
+mod pages;
 mod rewrite;
 mod status;
 mod upload;
@@ -133,6 +134,7 @@ pub(crate) async fn work(archive: Archive) {
             biased;
             () = deposed => {}
             () = archive.lead() => {}
+            () = archive.page_indexes() => {}
         }
         archive.access.forget(|work, _| is_leaders(work));
     }

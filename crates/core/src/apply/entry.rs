@@ -199,8 +199,8 @@ impl State {
             self.end_queue(*id);
         }
         self.context.touched.reuse(touched);
-        let freed = core::mem::take(&mut self.context.messages.freed);
-        self.context.dirty.extend(freed);
+        let changed = core::mem::take(&mut self.context.messages.changed);
+        self.context.dirty.extend(changed);
         self.keep_work_for_readers();
         match &self.context.broken {
             None => Ok(()),
@@ -220,6 +220,7 @@ impl State {
             let reason = format!("the counts of queue {id} do not add up");
             self.context.halt(&reason);
         }
+        queue.page_in_passed(&mut self.context.messages);
         queue.watch_list(&mut self.context);
         if queue.next_unloaded(&self.context.messages).is_some() {
             self.context

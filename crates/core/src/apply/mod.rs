@@ -36,6 +36,7 @@ mod node_booted;
 mod note_declaration;
 mod occurrences;
 mod open_producer;
+mod page_index;
 mod partitions;
 mod pending_positions;
 pub(crate) mod policies;
@@ -180,6 +181,7 @@ impl State {
             Command::RetireNode(command) => self.retire_node(command),
             Command::SetTlsPolicy(command) => Ok(self.set_tls_policy(command)),
             Command::ChangeArchive(command) => self.change_archive(at.index, command),
+            Command::PageIndex(command) => self.page_index(at, command),
             Command::CreateUser(command) => self.create_user(command),
             Command::UpdateUser(command) => self.update_user(command),
             Command::AddSecret(command) => self.add_secret(command),

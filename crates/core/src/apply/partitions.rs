@@ -216,7 +216,7 @@ impl State {
             let first = command.first.max(self.context.messages[kept].first_offset);
             let end = command.first.plus(command.count.into());
             if !self.has_exception_in(command.stream, first, end) {
-                self.context.messages[kept].unload_keys(first, end);
+                self.context.messages.unload_keys(kept, first, end);
                 self.context.dirty.insert(command.stream);
             }
         }

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -11,6 +12,7 @@ use crate::context::session::Session;
 use crate::context::timer::{Cleanup, Timer};
 use crate::data::history::History;
 use crate::data::id::{ExchangeId, LeaseTime, Offset, ProducerId, QueueId, SessionId};
+use crate::data::pages::{PageKey, PageRow};
 use crate::data::partitions::{Piece, PositionRow};
 use crate::data::row::{
     Alone, AttemptRow, BindingRow, LeaseRow, MetaRow, ParkedRow, QueueRow, Remembered, RouteTarget,
@@ -20,6 +22,7 @@ use crate::data::status::StatusRecord;
 use crate::data::version::STATE_VERSION;
 use crate::exchanges::Exchange;
 use crate::group::line::LinePosition;
+use crate::messages::pages::PageSource;
 use crate::messages::stream::Stream;
 use crate::queue::Queue;
 use crate::state::State;
@@ -53,6 +56,11 @@ impl State {
             restoring.row(key, row)?;
         }
         restoring.finish()
+    }
+
+    /// Says where the pages of streams' indexes are read. A state that has any, or gets any, panics without this when it needs one.
+    pub fn read_pages_from(&mut self, source: &Arc<dyn PageSource>) {
+        self.context.messages.read_pages_from(source);
     }
 
     /// Recomputes the bytes that consumers hold, after a restore.
@@ -125,6 +133,7 @@ enum Part {
     Statuses(Offset, Vec<(Offset, StatusRecord)>),
     Pieces(u32, u64, Vec<Piece>),
     PartitionStart(u32, u64),
+    Page(PageKey, Box<PageRow>),
     /// Records of batches with keys. The `bool` is true if their keys are loaded.
     BatchKeys(Offset, Vec<StoredSpan>, bool),
     Position(u32, PositionRow),
@@ -257,6 +266,7 @@ impl Restoring {
             (RowKey::PartitionStart(id, partition), Row::PartitionStart(at)) => {
                 (id, Part::PartitionStart(partition, at))
             }
+            (RowKey::Page(id, key), Row::Page(row)) => (id, Part::Page(key, row)),
             (RowKey::UnloadedKeySpans(id, at), Row::Spans(row)) => {
                 (id, Part::BatchKeys(at, row, false))
             }
@@ -624,6 +634,9 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
             .is_some_and(|stream| stream.partitions.load(partition, at, &row)),
         Part::PartitionStart(partition, at) => stream_of(queue, context)
             .is_some_and(|stream| stream.partitions.trimmed.load(partition, at)),
+        Part::Page(key, row) => {
+            stream_of(queue, context).is_some_and(|stream| stream.pages.rows.load(key, row))
+        }
         Part::BatchKeys(at, row, are_loaded) => {
             context.messages.with_batch_keys.insert(id);
             stream_of(queue, context).is_some_and(|stream| match are_loaded {

@@ -135,6 +135,7 @@ mod lists;
 mod memberships;
 mod messages;
 mod named_consumers;
+mod pages;
 mod partitions;
 mod policies;
 mod publishing;
@@ -165,6 +166,7 @@ pub use self::lists::*;
 pub use self::memberships::*;
 pub use self::messages::*;
 pub use self::named_consumers::*;
+pub use self::pages::PageIndex;
 pub use self::partitions::*;
 pub use self::policies::*;
 pub use self::publishing::*;
@@ -402,6 +404,8 @@ pub enum Command {
     SetTlsPolicy(SetTlsPolicy),
     /// Enables or disables the archive, or records what its bucket has.
     ChangeArchive(Box<ChangeArchive>),
+    /// Moves a part of a stream's index out of the memory.
+    PageIndex(PageIndex),
     /// Makes a user.
     CreateUser(CreateUser),
     /// Changes a user and its permissions.

@@ -386,6 +386,14 @@ pub const RUN_CHUNK_BYTES: usize = 256;
 pub const BATCH_RECORDS_MAX: u32 = 250_000;
 /// Pieces of a partition in one row.
 pub const PIECE_CHUNK: usize = 128;
+/// The size of a page of a stream's index, in keys or pieces. A page of runs takes about as many bytes.
+pub const PAGE_ITEMS: usize = 4_096;
+/// A chunk of runs counts as this many of those items.
+pub const RUN_CHUNK_ITEMS: usize = 32;
+/// The bodies of a page's messages are counted in ranges of at most this many log indexes.
+pub const PAGED_BODIES_INDEXES: u64 = 64 * BODY_BUCKET_INDEXES;
+/// After how many pages a list of a partition's runs ends, since other partitions may fill most of each.
+pub const PAGES_PER_HOLD: usize = 8;
 /// How many messages ahead of a group the leader loads keys.
 pub const KEYS_AHEAD: u64 = 8_192;
 /// How many bytes of messages ahead of a group it does so at most.

@@ -21,6 +21,7 @@ pub mod labels;
 pub mod limits;
 pub(crate) mod membership;
 pub mod outcome;
+pub(crate) mod pages;
 pub(crate) mod partitions;
 pub(crate) mod pattern;
 pub(crate) mod permission;

@@ -37,6 +37,7 @@ use crate::data::id::{
 use crate::data::job::JobRow;
 use crate::data::labels::Labels;
 use crate::data::membership::{GroupName, MemberRow, MembershipRow};
+use crate::data::pages::{PageKey, PageRow};
 use crate::data::partitions::{Piece, PositionRow, SequenceKey, SequenceLosses, SequenceRow};
 use crate::data::policy::Policy;
 use crate::data::quota::Quota;
@@ -181,6 +182,8 @@ pub enum RowKey {
     Point(u64),
     /// An object that waits for its deletion: [`Row::Retired`].
     Retired(ObjectKey),
+    /// A page of a stream's index: [`Row::Page`].
+    Page(QueueId, PageKey),
 }
 
 /// An object that has labels, named as in the key of its own row.
@@ -277,6 +280,8 @@ pub enum Row {
     Point(PointRow),
     /// A retired object.
     Retired(RetiredRow),
+    /// A page of a stream's index.
+    Page(alloc::boxed::Box<PageRow>),
 }
 
 /// The policies of a namespace. The row exists while there are any, or while queues still have to learn that the last one is gone.

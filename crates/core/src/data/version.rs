@@ -290,3 +290,6 @@ pub const DEFERRAL: u32 = RELEASE_0_5_0;
 
 /// A cluster can have an archive.
 pub const ARCHIVE: u32 = RELEASE_0_5_0;
+
+/// Old parts of a stream's index can leave the memory.
+pub const PAGED_INDEX: u32 = RELEASE_0_5_0;

@@ -272,7 +272,7 @@ impl State {
         let Some(message) = queue.message(&context.messages, offset) else {
             return context.halt("a dead letter has no run");
         };
-        let key = messages.keys.get(offset);
+        let key = messages.key_at(offset);
         let arrival = Arrival {
             keys: &[key],
             priority: messages.priority(offset).published,

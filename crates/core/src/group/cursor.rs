@@ -23,6 +23,8 @@ pub(crate) struct Cursor {
     pub(crate) named: BTreeMap<Arc<str>, SessionId>,
     /// The keys under which the stream's indexes list this group.
     pub(crate) listed: ReaderIndexEntry,
+    /// The lowest position from which the group has advanced in the present entry.
+    pub(crate) passed_from: Option<Offset>,
 }
 
 /// The conditions under which a stream must wake or update one of its groups. Derived from the rows, and not stored.
@@ -44,6 +46,7 @@ impl Cursor {
             corrections: Tracked::new(),
             named: BTreeMap::new(),
             listed: ReaderIndexEntry::default(),
+            passed_from: None,
         }
     }
 }
@@ -79,8 +82,9 @@ impl ConsumerGroup {
 
     /// Advances the position of a stream's group to `end`, unless it is further already.
     pub(crate) fn pass(&mut self, end: Offset) {
-        if let Some(cursor) = &mut self.cursor {
-            cursor.row.position = cursor.row.position.max(end);
+        if let Some(cursor) = self.cursor.as_mut().filter(|it| it.row.position < end) {
+            let from = core::mem::replace(&mut cursor.row.position, end);
+            cursor.passed_from = Some(cursor.passed_from.map_or(from, |it| it.min(from)));
         }
     }
 

@@ -3,9 +3,11 @@
 use core::ops::Range;
 
 use super::Messages;
+use super::store::{MessageStore, Source};
 use crate::collections::on_demand::Empty;
 use crate::collections::spans::Spans;
 use crate::data::id::{KeyHash, Offset};
+use crate::data::pages::PageKind;
 
 /// The messages of the batches that have keys.
 #[derive(Default)]
@@ -38,33 +40,43 @@ impl Messages {
     pub(crate) fn is_unloaded(&self, at: Offset) -> bool {
         self.unloaded_in(at, at.plus(1)).is_some()
     }
+}
 
+impl MessageStore {
     /// Gives the message at `first + k` the key `keys[k]`, if it is kept and its key is unloaded. Returns whether there was any such message.
-    pub(crate) fn load_keys(&mut self, first: Offset, keys: &[Option<KeyHash>]) -> bool {
+    pub(crate) fn load_keys(
+        &mut self,
+        source: Source,
+        first: Offset,
+        keys: &[Option<KeyHash>],
+    ) -> bool {
         let (end, mut has_loaded) = (first.plus(keys.len() as u64), false);
-        while let Some(range) = self.unloaded_in(first.max(self.first_offset), end)
-            && let Some(stream) = self.stream.as_deref_mut()
+        while let Some(range) = self[source].unloaded_in(first.max(self[source].first_offset), end)
+            && let Some(stream) = self[source].stream.as_deref_mut()
         {
             let (skipped, count) = (range.start.0 - first.0, range.end.0 - range.start.0);
             stream.batch_keys.unloaded.remove(range.start, range.end);
             stream.batch_keys.loaded.insert(range.start, count, ());
-            self.set_keys(range.start, &keys[skipped as usize..][..count as usize]);
+            self.page_in_kind(source, PageKind::Keys, range.start, range.end);
+            self[source].set_keys(range.start, &keys[skipped as usize..][..count as usize]);
             has_loaded = true;
         }
         has_loaded
     }
 
     /// Undoes `load_keys` for `first..end`.
-    pub(crate) fn unload_keys(&mut self, first: Offset, end: Offset) {
-        while let Some(Range { start, end }) = first_range(&self.batch_keys().loaded, first, end)
-            && let Some(stream) = self.stream.as_deref_mut()
+    pub(crate) fn unload_keys(&mut self, source: Source, first: Offset, end: Offset) {
+        while let Some(Range { start, end }) =
+            first_range(&self[source].batch_keys().loaded, first, end)
+            && let Some(stream) = self[source].stream.as_deref_mut()
         {
             stream.batch_keys.loaded.remove(start, end);
             stream
                 .batch_keys
                 .unloaded
                 .insert(start, end.0 - start.0, ());
-            self.keys.remove(start, end);
+            self.page_in_kind(source, PageKind::Keys, start, end);
+            self[source].keys.remove(start, end);
         }
     }
 }

@@ -30,7 +30,7 @@ impl FreeBudget {
         // Each range of consecutive messages with the same key is charged as one extra run.
         let too_many = messages.key_parts(first, end).nth(self.runs);
         let end = too_many.map_or(end, |part| part.first);
-        messages.runs.each_run_in(first, end, |start, run| {
+        messages.each_run_in(first, end, |start, run| {
             stop = end.min(start.plus(run.count.into()));
             self.runs = self.runs.saturating_sub(1);
             self.runs > 0
@@ -111,7 +111,7 @@ impl MessageStore {
                 stream.held.insert(at, stop.0 - at.0, fewer);
             } else if at < passed {
                 self.forget(source, at, passed)?;
-                self.freed.insert(self[source].owner);
+                self.changed.insert(self[source].owner);
             }
             at = stop;
         }
@@ -137,6 +137,13 @@ impl MessageStore {
             let at = stream.freed_below;
             if at >= end || budget.is_spent() {
                 return Ok(at == first_kept);
+            }
+            // The start of a partition is asked for all the time, so the pieces around it belong in the memory.
+            let reach = end.min(at.plus(limits::FREED_MESSAGES_MAX));
+            if let Some(key) = stream.partitions.paged_before(reach) {
+                self.page_in_pieces(source, key);
+                budget.runs = budget.runs.saturating_sub(limits::PAGE_ITEMS / 4);
+                continue;
             }
             let (is_gap, mut stop) = messages.gap_at(at, end);
             if !is_gap {
@@ -169,6 +176,7 @@ impl MessageStore {
         if row.freed_below > row.first_offset
             || row.first_offset > row.end_offset
             || !self[source].derive_gaps()
+            || !self.revive_pages(source)
         {
             return false;
         }
@@ -176,9 +184,9 @@ impl MessageStore {
             self.freeing.insert(self[source].owner);
         }
         let mut at = Offset(0);
-        while let Some((first, count)) = self[source].unfreed_range(at) {
-            at = first.plus(count);
-            if !self.revive(source, first, at) {
+        while let Some(range) = self[source].unpaged_range(at) {
+            at = range.end;
+            if !self.revive(source, range.start, at) {
                 return false;
             }
         }
@@ -194,9 +202,12 @@ impl MessageStore {
     /// Releases all messages of a stream whose groups are already deleted, and adds the keys of their stored rows to `gone`.
     pub(crate) fn close_stream(&mut self, source: Source, gone: &mut Vec<RowKey>) {
         let mut at = Offset(0);
-        while let Some((first, count)) = self[source].unfreed_range(at) {
-            at = first.plus(count);
-            self.release_bodies(source, first, at);
+        while let Some(range) = self[source].unpaged_range(at) {
+            at = range.end;
+            self.release_bodies(source, range.start, at);
+        }
+        for row in self.slots[source.slot()].pages().rows.values() {
+            self.live.sub_page(row);
         }
         self.watch_age(source, None);
         let owner = self[source].owner;

@@ -122,7 +122,7 @@ impl Messages {
         let (mut at, mut goes_on) = (self.past_gap(first), true);
         while at < end && goes_on {
             let before = at;
-            self.runs.each_run_in(at, end, |start, run| {
+            self.each_run_in(at, end, |start, run| {
                 let run_end = start.plus(run.count.into()).min(end);
                 while at < run_end && goes_on {
                     let stop = self.gap_at(at, run_end).1;
@@ -164,6 +164,9 @@ impl MessageStore {
         source: Source,
         mut parts: Vec<PiecePart>,
     ) -> Result<u64, &'static str> {
+        for part in &parts {
+            self.page_in(source, part.first, part.end());
+        }
         let messages = &mut self.slots[source.slot()];
         let (weight, kept, readable) =
             (messages.weight(), messages.kept(), messages.readable_end());
@@ -185,9 +188,12 @@ impl MessageStore {
         }
         messages.note_removed(&freed);
         parts.sort_unstable_by_key(|part| (part.partition, part.offset));
-        messages.remove_pieces(&parts);
+        let unpaged = messages.remove_pieces(&parts);
         self.meters
             .change(messages.meter, weight, messages.weight());
-        Ok(kept - messages.kept())
+        unpaged
+            .into_iter()
+            .for_each(|key| self.drop_page(source, key));
+        Ok(kept - self[source].kept())
     }
 }

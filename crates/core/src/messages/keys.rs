@@ -2,6 +2,7 @@
 
 use super::Messages;
 use crate::data::id::{KeyHash, Offset};
+use crate::data::pages::PageKind;
 
 /// A range of consecutive messages with the same key.
 #[derive(Clone, Copy)]
@@ -14,6 +15,15 @@ pub(crate) struct KeyPart {
 impl Messages {
     pub(crate) fn has_keys(&self) -> bool {
         self.keys.len() > 0
+            || self
+                .pages()
+                .first_in(PageKind::Keys, Offset(0), self.next_offset)
+                .is_some()
+    }
+
+    pub(crate) fn key_at(&self, at: Offset) -> Option<KeyHash> {
+        let paged = || self.pages().at(PageKind::Keys, at)?.keys.get(at);
+        self.keys.get(at).or_else(paged)
     }
 
     /// The first range of consecutive messages within `first..end` that share a key. Messages without a key are skipped.
@@ -21,7 +31,12 @@ impl Messages {
         if first >= end {
             return None;
         }
-        let (first, span) = self.keys.at_or_after(first)?;
+        let unpaged = self.keys.at_or_after(first);
+        let before = unpaged.map_or(end, |(at, _)| end.min(at));
+        let (first, span) = match self.pages().first_in(PageKind::Keys, first, before) {
+            Some((_, row)) => self.pages().read(&row.stored).keys.at_or_after(first)?,
+            None => unpaged?,
+        };
         (first < end).then(|| KeyPart {
             key: span.value,
             first,

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use crate::collections::spans::Spans;
 use crate::data::id::{BodyRef, MessageId, Offset, saturating_u32};
 use crate::data::limits;
+use crate::data::pages::PageRow;
 use crate::data::row::share;
 use crate::data::view::LiveBodies;
 use crate::messages::runs::EntryPart;
@@ -16,6 +17,9 @@ use crate::messages::runs::EntryPart;
 #[derive(Default)]
 pub(crate) struct LiveCounts {
     buckets: BTreeMap<u64, Bucket>,
+    /// The messages of pages, by the first and the last bucket that may have them. They count as spread evenly over these, and once for each stream.
+    paged: BTreeMap<(u64, u64), LiveBodies>,
+    pub(crate) pages: u64,
     /// The number of queues that contain each shared message, by message id.
     copies: Spans<u32>,
     /// For each [`Surveyor`], the bodies that moved between queues since its survey began; `None` if none is running, or too many moved.
@@ -33,7 +37,7 @@ struct Bucket {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum KeptBy {
     Stream,
-    /// Also a stream's delayed messages, corrections and results.
+    /// Also a stream's delayed messages, corrections, pages and results.
     Queue,
 }
 
@@ -73,6 +77,53 @@ impl LiveCounts {
         if bucket.get().all.messages == 0 {
             bucket.remove();
         }
+    }
+
+    /// Counts a page's own body, and those of its messages.
+    pub(crate) fn add_page(&mut self, row: &PageRow) {
+        self.pages += 1;
+        self.add(&EntryPart::of_page(&row.stored), KeptBy::Queue);
+        for it in &row.bodies {
+            let key = (bucket_of(it.first_index), bucket_of(it.last_index));
+            self.paged
+                .entry(key)
+                .or_default()
+                .add(it.messages, it.bytes);
+        }
+    }
+
+    /// Undoes `add_page`.
+    pub(crate) fn sub_page(&mut self, row: &PageRow) {
+        self.pages -= 1;
+        self.sub(&EntryPart::of_page(&row.stored), KeptBy::Queue);
+        for it in &row.bodies {
+            let key = (bucket_of(it.first_index), bucket_of(it.last_index));
+            if let Entry::Occupied(mut sum) = self.paged.entry(key) {
+                sum.get_mut().sub(it.messages, it.bytes);
+                if sum.get().messages == 0 {
+                    sum.remove();
+                }
+            }
+        }
+    }
+
+    /// The ranges of buckets with messages of pages that reach into `first..=last`, each cut to that, with its share.
+    fn paged_in(&self, first: u64, last: u64) -> impl Iterator<Item = ((u64, u64), LiveBodies)> {
+        let near = self
+            .paged
+            .range((first - first % bucket_of(limits::PAGED_BODIES_INDEXES), 0)..);
+        let near = near.take_while(move |((from, _), _)| *from <= last && first <= last);
+        near.filter(move |((_, to), _)| *to >= first)
+            .map(move |(&(from, to), sum)| {
+                let cut = (from.max(first), to.min(last));
+                let part = |all| {
+                    share(all, cut.1 + 1 - from, to + 1 - from)
+                        - share(all, cut.0 - from, to + 1 - from)
+                };
+                // Where any message may be, at least one counts.
+                let (messages, bytes) = (part(sum.messages).max(1), part(sum.bytes));
+                (cut, LiveBodies { messages, bytes })
+            })
     }
 
     /// Updates how many queues have these messages. The live counts change only with the first copy and the last.
@@ -127,16 +178,34 @@ impl LiveCounts {
         if first_index > last_index {
             return (sum, None);
         }
-        let first = first_index / limits::BODY_BUCKET_INDEXES;
-        let last = last_index / limits::BODY_BUCKET_INDEXES;
-        let mut buckets = self.buckets.range(first..=last);
-        for (number, bucket) in buckets.by_ref().take(buckets_max) {
-            let live = bucket.counted(*number, streams_from);
+        let (first, last) = (bucket_of(first_index), bucket_of(last_index));
+        let paged = |last| self.paged_in(first.max(bucket_of(streams_from)), last);
+        let next = self
+            .buckets
+            .range(first..=last)
+            .nth(buckets_max)
+            .map(|(number, _)| *number);
+        let next_paged = paged(next.unwrap_or(last))
+            .map(|((from, _), _)| from)
+            .filter(|from| *from > first);
+        let next = next_paged
+            .skip(buckets_max.saturating_sub(1))
+            .chain(next)
+            .next();
+        let Some(counted_to) = next.map_or(Some(last), |next| {
+            next.checked_sub(1).filter(|it| *it >= first)
+        }) else {
+            return (sum, Some(first_index));
+        };
+        let buckets = self.buckets.range(first..=counted_to);
+        let buckets = buckets.map(|(number, bucket)| bucket.counted(*number, streams_from));
+        for live in buckets.chain(paged(counted_to).map(|(_, live)| live)) {
             sum.add(live.messages, live.bytes);
         }
-        let next = buckets.next();
-        let next = next.map(|(bucket, _)| bucket.saturating_mul(limits::BODY_BUCKET_INDEXES));
-        (sum, next)
+        (
+            sum,
+            next.map(|bucket| bucket.saturating_mul(limits::BODY_BUCKET_INDEXES)),
+        )
     }
 
     /// Starts recording the messages that move between queues.
@@ -163,20 +232,34 @@ impl LiveCounts {
         let is_live =
             |(number, it): (&u64, &Bucket)| it.counted(*number, streams_from).messages > 0;
         let numbers = bucket_of(first_index)..=bucket_of(last_index);
-        first_index <= last_index && self.buckets.range(numbers).any(is_live)
+        let mut paged = self.paged_in(
+            bucket_of(first_index.max(streams_from)),
+            bucket_of(last_index),
+        );
+        first_index <= last_index
+            && (self.buckets.range(numbers).any(is_live) || paged.next().is_some())
     }
 
     /// The first and last index of each run of buckets with live messages, ascending.
     pub(crate) fn live_runs(&self, streams_from: u64) -> Vec<(u64, u64)> {
         let mut runs: Vec<(u64, u64)> = Vec::new();
-        let live = self.buckets.iter();
-        for (bucket, _) in
-            live.filter(|(number, it)| it.counted(**number, streams_from).messages > 0)
+        let live = self
+            .buckets
+            .iter()
+            .filter(|(number, it)| it.counted(**number, streams_from).messages > 0);
+        let mut live = live.map(|(number, _)| (*number, *number)).peekable();
+        let mut paged = self
+            .paged_in(bucket_of(streams_from), bucket_of(u64::MAX))
+            .map(|(range, _)| range)
+            .peekable();
+        while let Some((from, to)) = paged
+            .next_if(|it| live.peek().is_none_or(|next| it < next))
+            .or_else(|| live.next())
         {
-            let first = bucket.saturating_mul(limits::BODY_BUCKET_INDEXES);
-            let last = first.saturating_add(limits::BODY_BUCKET_INDEXES - 1);
+            let first = from * limits::BODY_BUCKET_INDEXES;
+            let last = to * limits::BODY_BUCKET_INDEXES + (limits::BODY_BUCKET_INDEXES - 1);
             match runs.last_mut() {
-                Some((_, end)) if *end != u64::MAX && *end + 1 == first => *end = last,
+                Some((_, end)) if end.saturating_add(1) >= first => *end = last.max(*end),
                 _ => runs.push((first, last)),
             }
         }

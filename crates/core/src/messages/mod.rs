@@ -4,7 +4,8 @@
 //! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
 //! `stream` has a stream's extra state, and `freeing` frees its trimmed messages. `places` finds them by time and offset. `meters` adds up the bytes of each namespace.
 //! `partitions` and `batch_keys` have what a stream needs for Kafka's records, and `body_sizes` what RabbitMQ's limits count.
-//! `gaps` has what was removed from a stream's middle, and `uncommitted` where open transactions stop its readers.
+//! `gaps` has what was removed from a stream's middle, and `uncommitted` where open transactions stop its readers. `pages` has the parts of
+//! a stream's index that have left the memory.
 
 mod batch_keys;
 mod body_sizes;
@@ -13,6 +14,7 @@ pub(crate) mod gaps;
 pub(crate) mod keys;
 pub(crate) mod live_counts;
 pub(crate) mod meters;
+pub(crate) mod pages;
 mod partitions;
 mod places;
 pub(crate) mod priority;
@@ -36,7 +38,7 @@ use crate::messages::body_sizes::BodySizes;
 use crate::messages::live_counts::{KeptBy, LiveCounts};
 use crate::messages::meters::Meter;
 use crate::messages::priority::Priority;
-use crate::messages::runs::Runs;
+use crate::messages::runs::{RunReader, Runs};
 use crate::messages::stream::Stream;
 
 /// One message, as its run describes it.
@@ -99,7 +101,9 @@ pub(crate) struct Messages {
 
 impl Messages {
     pub(crate) fn get(&self, at: Offset) -> Option<Message> {
-        let (first, run) = self.runs.at(at).filter(|_| self.past_gap(at) == at)?;
+        let (first, run) = RunReader::new(self)
+            .at(at)
+            .filter(|_| self.past_gap(at) == at)?;
         let k = at.0.saturating_sub(first.0);
         let bytes = RunSeries::one(run);
         Some(Message {
@@ -115,7 +119,7 @@ impl Messages {
     pub(crate) fn bytes_of(&self, first: Offset, count: u32) -> u128 {
         let end = first.plus(u64::from(count));
         let mut bytes = 0;
-        self.runs.each_run_in(first, end, |start, run| {
+        self.each_run_in(first, end, |start, run| {
             let count = run.count;
             let part = RunPart { start, run, count };
             let from = first.max(start);
@@ -167,7 +171,7 @@ impl Messages {
     /// Up to `max` consecutive messages from `first` that belong to one run. A dead letter is always returned on its own.
     pub(crate) fn run_part(&self, first: Offset, max: u64) -> Option<RunPart> {
         let (is_gap, end) = self.gap_at(first, first.plus(max));
-        let run = self.runs.at(first).filter(|_| !is_gap)?;
+        let run = RunReader::new(self).at(first).filter(|_| !is_gap)?;
         self.part_of(run, first, end.0 - first.0)
     }
 
@@ -225,7 +229,7 @@ impl Messages {
         if self.priorities.len() > 0 {
             self.priorities.remove(first, end);
         }
-        if self.has_keys() {
+        if self.keys.len() > 0 {
             self.keys.remove(first, end);
         }
         match &mut self.stream {

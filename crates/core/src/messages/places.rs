@@ -64,7 +64,7 @@ impl Messages {
                 true => start = start.max(Offset(end.0.saturating_sub(left))),
                 false => end = end.min(start.plus(left)),
             }
-            self.runs.each_run_in(start, end, |first, run| {
+            self.each_run_in(start, end, |first, run| {
                 let offsets = first.max(start).0..first.plus(run.count.into()).min(end).0;
                 found.extend(offsets.map(|offset| Located {
                     at: TimedOffset {

@@ -68,6 +68,9 @@ impl Messages {
             );
         }
         self.partitions().rows(queue, rows);
+        for (key, row) in self.pages().rows.iter() {
+            rows.push((RowKey::Page(queue, *key), Row::Page(row.clone())));
+        }
     }
 
     /// Appends the keys of the rows that were stored as of the last `drain_changes`.
@@ -91,6 +94,8 @@ impl Messages {
             add(key, spans.chunks.stored_keys());
         }
         self.partitions().stored_keys(self.owner, keys);
+        let pages = self.pages().rows.stored_keys().into_iter();
+        keys.extend(pages.map(|key| RowKey::Page(self.owner, key)));
     }
 
     /// Reports every row that changed since the last call, with its current value.
@@ -142,6 +147,11 @@ impl Messages {
             }
             if let Some(partitions) = stream.partitions.existing_mut() {
                 partitions.drain_changes(queue, rows_left, tell);
+            }
+            if let Some(pages) = stream.pages.existing_mut() {
+                pages.rows.drain_dirty(rows_left, |key, row| {
+                    tell(RowKey::Page(queue, *key), row.cloned().map(Row::Page))
+                });
             }
         }
     }

@@ -5,12 +5,14 @@
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
 
 use super::Messages;
 use super::live_counts::{KeptBy, LiveCounts};
 use super::meters::Meters;
+use super::pages::PageSource;
 use super::runs::EntryPart;
 use crate::collections::deadlines::QueueTimes;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
@@ -48,8 +50,9 @@ pub(crate) struct MessageStore {
     pub(crate) expiries: QueueTimes,
     /// Streams that have cut messages to free.
     pub(crate) freeing: BTreeSet<QueueId>,
-    /// Streams that have freed messages in the present entry because their last leases ended.
-    pub(crate) freed: BTreeSet<QueueId>,
+    /// Streams whose rows the present entry has changed through a group or a page.
+    pub(crate) changed: BTreeSet<QueueId>,
+    pub(super) page_source: Option<Arc<dyn PageSource>>,
     /// Streams that have had batches with keys since the state was loaded. It differs between nodes, and no outcome depends on it.
     pub(crate) with_batch_keys: BTreeSet<QueueId>,
     /// The streams that have `compact` or `max_partition_bytes`.
@@ -103,6 +106,7 @@ impl MessageStore {
         first: Offset,
         end: Offset,
     ) -> Result<(), &'static str> {
+        self.page_in(source, first, end);
         let messages = &mut self.slots[source.slot()];
         let before = messages.weight();
         messages.forget(first, end, &mut self.live, &mut self.expiries)?;

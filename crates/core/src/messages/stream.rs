@@ -7,6 +7,7 @@ use alloc::boxed::Box;
 use super::Messages;
 use super::batch_keys::BatchKeys;
 use super::gaps::Gaps;
+use super::pages::Pages;
 use super::partitions::Partitions;
 use super::places::DELETED;
 use super::store::{MessageStore, Source};
@@ -16,6 +17,7 @@ use crate::collections::on_demand::Empty;
 use crate::collections::on_demand::OnDemand;
 use crate::collections::spans::Spans;
 use crate::data::id::{Offset, QueueId, WallTime};
+use crate::data::pages::PageKind;
 use crate::data::partitions::Compacted;
 use crate::data::places::TimedOffset;
 use crate::data::row::{Run, StreamRow};
@@ -41,6 +43,7 @@ pub(crate) struct Stream {
     pub(crate) compacted: Compacted,
     pub(crate) partitions: OnDemand<Partitions>,
     pub(crate) batch_keys: OnDemand<BatchKeys>,
+    pub(crate) pages: OnDemand<Pages>,
     /// The number of the stream's consumer groups.
     pub(crate) groups: u64,
     /// For each message that the stream has trimmed, how many groups still have it leased.
@@ -250,6 +253,13 @@ impl MessageStore {
             self.meters
                 .change(messages.meter, before, messages.weight());
             self.freeing.insert(messages.owner);
+            // A page's row does not tell the size of a part of its messages.
+            let around = messages
+                .pages()
+                .first_in(PageKind::Runs, below, below.plus(1));
+            if around.is_some_and(|(first, _)| first < below) {
+                self.page_in_kind(source, PageKind::Runs, below, below.plus(1));
+            }
         }
         count
     }

@@ -6,6 +6,7 @@ use core::ops::Range;
 
 use super::Messages;
 use crate::data::id::{Offset, WallTime, saturating_u32};
+use crate::data::pages::PageKind;
 
 /// The number of runs between two [`Mark`]s. It bounds how many runs a search unpacks.
 const RUNS_PER_MARK: u32 = 256;
@@ -53,6 +54,16 @@ impl Totals {
         self.runs_since_mark += 1;
         self.last_time = time;
         self.bytes_before_end = self.bytes_before_end.saturating_add(bytes.into());
+    }
+
+    /// Keeps one mark for the runs of a page.
+    pub(super) fn thin_marks(&mut self, page: Range<Offset>) {
+        let [first, end] =
+            [page.start, page.end].map(|at| self.marks.partition_point(|mark| mark.offset < at));
+        self.marks.drain(end.min(first + 1)..end);
+        if self.marks.capacity() > 4 * self.marks.len() {
+            self.marks.shrink_to(2 * self.marks.len());
+        }
     }
 
     /// The last mark for which `is_before` holds. If there is none, a mark for the stream's first offset, which is `first`.
@@ -198,15 +209,40 @@ impl Messages {
     pub(super) fn derive_totals(&mut self) -> bool {
         let (mut totals, mut is_in_order) = (Totals::default(), true);
         let oldest = self.past_gap(self.first_offset);
-        self.each_stored(oldest, self.next_offset, |first, part| {
-            let time = part.run.published_at;
+        let mut note = |totals: &mut Totals, first, time, bytes| {
             if first == oldest {
                 totals.first_time = time;
             }
-            is_in_order = totals.last_time <= time;
-            totals.note_run(first, time, part.bytes(first, part.count));
-            is_in_order
-        });
+            is_in_order &= totals.last_time <= time;
+            totals.note_run(first, time, bytes);
+        };
+        let (mut at, mut pages) = (oldest, self.pages().from(PageKind::Runs, oldest.0));
+        while at < self.next_offset {
+            let page = pages.next();
+            let end = page.map_or(self.next_offset, |(first, _)| Offset(first));
+            self.each_stored(at, end, |first, part| {
+                note(
+                    &mut totals,
+                    first,
+                    part.run.published_at,
+                    part.bytes(first, part.count),
+                );
+                true
+            });
+            let Some((_, row)) = page else { break };
+            // Each page gets a mark, except at the first offset, which is one itself.
+            if row.first_message > oldest {
+                totals.runs_since_mark = RUNS_PER_MARK;
+            }
+            let bytes = row
+                .bodies
+                .iter()
+                .fold(0, |sum, it| it.bytes.saturating_add(sum));
+            note(&mut totals, row.first_message, row.first_time, bytes);
+            (totals.last_time, totals.runs_since_mark, at) =
+                (row.last_time, RUNS_PER_MARK, Offset(row.end));
+        }
+        drop(pages);
         if let Some(stream) = self.stream.as_deref_mut() {
             stream.totals = totals;
         }

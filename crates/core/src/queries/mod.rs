@@ -9,6 +9,7 @@ mod groups;
 pub(crate) mod holders;
 mod keys;
 mod memberships;
+pub(crate) mod pages;
 mod partitions;
 pub(crate) mod places;
 pub(crate) mod runs;

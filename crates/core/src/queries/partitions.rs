@@ -4,8 +4,9 @@ use alloc::vec::Vec;
 use core::ops::Range;
 
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
-use crate::data::limits::{PLACES_PER_COMMAND_MAX, ROWS_PER_HOLD};
+use crate::data::limits::{PAGES_PER_HOLD, PLACES_PER_COMMAND_MAX, ROWS_PER_HOLD};
 use crate::data::outcome::Rejection;
+use crate::data::pages::PageKind;
 use crate::data::partitions::{PartitionRun, PartitionView};
 use crate::data::places::TimedOffset;
 use crate::data::row::share;
@@ -38,7 +39,7 @@ impl State {
     }
 
     /// A partition's kept messages at these offsets, also the trimmed and the uncommitted ones. The list ends with the run that reaches
-    /// `bytes_max`, or at `runs_max`. Gaps are left out.
+    /// `bytes_max`, at `runs_max`, or after a few pages. Gaps are left out.
     #[must_use]
     pub fn partition_runs(
         &self,
@@ -52,12 +53,20 @@ impl State {
         let Some(messages) = self.kept_by(stream) else {
             return found;
         };
-        let mut has_room = runs_max > 0;
+        let (mut has_room, mut pages, mut page_end) = (runs_max > 0, 0, Offset(0));
         for (piece, part) in messages.parts(partition, offsets.start, offsets.end) {
             let (mut at, end) = (part.first.max(messages.first_offset), part.end());
+            if let Some((_, page)) =
+                messages
+                    .pages()
+                    .first_in(PageKind::Runs, at.max(page_end), end)
+            {
+                (pages, page_end) = (pages + 1, Offset(page.end));
+                has_room &= pages <= PAGES_PER_HOLD;
+            }
             while at < end && has_room {
                 let (deleted, stop) = messages.deleted().alike(at, end);
-                messages.runs.each_run_in(at, stop, |start, run| {
+                messages.each_run_in(at, stop, |start, run| {
                     let (first, run_end) = (start.max(at), start.plus(run.count.into()));
                     let count = saturating_u32(run_end.min(stop).0 - first.0);
                     let offset = piece.in_partition(first);

@@ -29,7 +29,6 @@ impl State {
             return found;
         };
         let messages = &self.context.messages[queue.kept.unwrap_or(queue.source)];
-        let runs = &messages.runs;
         let next = |at| match queue.is_stream() {
             true => messages.kept_range(at),
             false => queue.state_range(&self.context.messages, at),
@@ -40,7 +39,7 @@ impl State {
             && first < end
         {
             let stop = end.min(first.plus(count.max(1)));
-            runs.each_run_in(first, stop, |begins, run| {
+            messages.each_run_in(first, stop, |begins, run| {
                 let first_offset = first.max(begins);
                 let run_end = stop.min(begins.plus(u64::from(run.count)));
                 let skipped = first_offset.0.saturating_sub(begins.0);

@@ -319,7 +319,7 @@ impl Queue {
             };
             let end = first.plus(count);
             (from, looks) = (first.plus(1), looks + 1);
-            messages.runs.each_run_in(first, end, |start, run| {
+            messages.each_run_in(first, end, |start, run| {
                 let stop = end.min(start.plus(run.count.into()));
                 let at = (id.0.checked_sub(run.first_message_id.0)).map(|k| start.plus(k));
                 found = at.filter(|at| (first..stop).contains(at));

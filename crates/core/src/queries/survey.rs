@@ -9,6 +9,7 @@
 use core::ops::Range;
 
 use crate::data::id::{BodyRef, Offset, QueueId, saturating_u32};
+use crate::data::pages::PageKey;
 use crate::data::row::{Run, share};
 use crate::data::view::LiveBodies;
 use crate::messages::Messages;
@@ -29,12 +30,26 @@ pub struct LiveRun {
     pub bytes: u64,
     /// How many queues have them. The survey reports them once for each queue.
     pub copies: u32,
-    /// Whether this is a result or a traceback, and no message of a queue.
+    /// Whether this is a result, a traceback or a page, and no message of a queue.
     pub is_output: bool,
     /// The queue or stream that has them.
     pub queue: QueueId,
     /// Whether that is a stream that has appended them.
     pub is_in_stream: bool,
+}
+
+impl LiveRun {
+    fn of_output(body: BodyRef, bytes: u32, queue: QueueId) -> Self {
+        Self {
+            body,
+            count: 1,
+            bytes: bytes.into(),
+            copies: 1,
+            is_output: true,
+            queue,
+            is_in_stream: false,
+        }
+    }
 }
 
 /// The position at which a survey (a scan for live message bodies) resumes.
@@ -44,7 +59,11 @@ pub struct SurveyCursor {
     indexes: (u64, u64),
     /// The messages of streams are reported only from this entry on.
     streams_from: u64,
+    /// Whether the messages of pages are reported.
+    reads_pages: bool,
     queue: QueueId,
+    /// The first page of a stream whose own body is still to be reported.
+    page: PageKey,
     /// Whether `offset` refers to what a queue keeps beside its waiting messages: a stream's retained messages, or a work queue's outputs.
     is_in_kept: bool,
     offset: Offset,
@@ -63,6 +82,8 @@ impl SurveyCursor {
         Self {
             indexes: (indexes.start, indexes.end),
             streams_from: 0,
+            reads_pages: true,
+            page: PageKey::default(),
             queue: QueueId::default(),
             is_in_kept: false,
             offset: Offset(0),
@@ -74,6 +95,15 @@ impl SurveyCursor {
     pub fn with_streams_from(self, index: u64) -> Self {
         Self {
             streams_from: index,
+            ..self
+        }
+    }
+
+    /// Leaves out the messages whose runs are in pages. The survey then reads no page.
+    #[must_use]
+    pub fn without_paged_messages(self) -> Self {
+        Self {
+            reads_pages: false,
             ..self
         }
     }
@@ -101,6 +131,11 @@ impl State {
         let mut left = looks_max.max(1);
         let indexes = from.indexes();
         let of_streams = indexes.start.max(from.streams_from)..indexes.end;
+        let of_pages = if from.reads_pages {
+            of_streams.clone()
+        } else {
+            0..0
+        };
         let tell = &mut |run: LiveRun| {
             let wanted = if run.is_in_stream {
                 &of_streams
@@ -114,6 +149,7 @@ impl State {
         for (id, queue) in self.queues.range(from.queue..) {
             if *id != at.queue {
                 (at.queue, at.is_in_kept, at.offset) = (*id, false, Offset(0));
+                at.page = PageKey::default();
             }
             // For a consumer group, report only its corrections (replacement messages). The rest are reported with its stream.
             while left > 0
@@ -126,8 +162,14 @@ impl State {
             if !at.is_in_kept && !queue.is_group() {
                 let messages = &self.context.messages[queue.source];
                 let next = |at| queue.group.state_range(at);
-                at.offset =
-                    self.survey_ranges(messages, next, at.offset, &indexes, &mut left, tell);
+                at.offset = self.survey_ranges(
+                    messages,
+                    next,
+                    at.offset,
+                    (&indexes, &of_pages),
+                    &mut left,
+                    tell,
+                );
             }
             // Scan a stream's retained messages after its delayed ones, so that a message whose delay ends in between is not missed.
             if let Some(kept) = queue.kept.filter(|_| left > 0) {
@@ -136,8 +178,25 @@ impl State {
                 }
                 let messages = &self.context.messages[kept];
                 let next = |at| messages.unfreed_range(at);
-                at.offset =
-                    self.survey_ranges(messages, next, at.offset, &of_streams, &mut left, tell);
+                at.offset = self.survey_ranges(
+                    messages,
+                    next,
+                    at.offset,
+                    (&of_streams, &of_pages),
+                    &mut left,
+                    tell,
+                );
+                for (nth, (key, row)) in messages.pages().rows.range(at.page..).enumerate() {
+                    at.page = *key;
+                    if left == 0 {
+                        return Some(at);
+                    }
+                    at.page.first += 1;
+                    left -= usize::from(
+                        indexes.contains(&row.stored.index) || nth % SKIPS_PER_LOOK == 0,
+                    );
+                    tell(LiveRun::of_output(row.stored.body(), row.stored.bytes, *id));
+                }
             }
             if let Some(statuses) = self.context.statuses.of(*id).filter(|_| left > 0) {
                 if !at.is_in_kept {
@@ -146,15 +205,7 @@ impl State {
                 for (offset, record) in statuses.from(at.offset).take(left) {
                     (at.offset, left) = (offset.plus(1), left - 1);
                     for output in record.outputs() {
-                        tell(LiveRun {
-                            body: output.body(),
-                            count: 1,
-                            bytes: output.bytes.get().into(),
-                            copies: 1,
-                            is_output: true,
-                            queue: *id,
-                            is_in_stream: false,
-                        });
+                        tell(LiveRun::of_output(output.body(), output.bytes.get(), *id));
                     }
                 }
             }
@@ -172,7 +223,7 @@ impl State {
         messages: &Messages,
         next: impl Fn(Offset) -> Option<(Offset, u64)>,
         mut at: Offset,
-        indexes: &Range<u64>,
+        indexes: (&Range<u64>, &Range<u64>),
         left: &mut usize,
         tell: &mut dyn FnMut(LiveRun),
     ) -> Offset {
@@ -181,25 +232,23 @@ impl State {
         {
             let skips_max = left.saturating_mul(SKIPS_PER_LOOK);
             let (found, skipped) =
-                (messages.runs).seek_bodies(first..first.plus(count), indexes, skips_max);
+                messages.seek_bodies(first..first.plus(count), indexes, skips_max);
             // Only a range without a body costs a look, so each call makes progress.
             if found.is_empty() {
                 *left -= skipped.div_ceil(SKIPS_PER_LOOK).max(1);
             }
             at = found.start;
-            messages
-                .runs
-                .each_run_in(found.start, found.end, |begins, run| {
-                    let to = found.end.min(begins.plus(u64::from(run.count)));
-                    while *left > 0 && at < to {
-                        *left -= 1;
-                        let mut part = self.live_part(messages.owner, &run, begins, at..to);
-                        part.is_in_stream = messages.stream.is_some();
-                        tell(part);
-                        at = at.plus(u64::from(part.count));
-                    }
-                    at >= to
-                });
+            messages.each_run_in(found.start, found.end, |begins, run| {
+                let to = found.end.min(begins.plus(u64::from(run.count)));
+                while *left > 0 && at < to {
+                    *left -= 1;
+                    let mut part = self.live_part(messages.owner, &run, begins, at..to);
+                    part.is_in_stream = messages.stream.is_some();
+                    tell(part);
+                    at = at.plus(u64::from(part.count));
+                }
+                at >= to
+            });
             if *left > 0 {
                 // Always advance, or a range without a run would loop for ever. Such a broken state stops the node anyway.
                 at = at.max(found.end);

@@ -51,6 +51,7 @@ impl Queue {
 
     /// Makes offset `at`, which must have no delivery state, ready with the one message in `run`: the stream's original or a replacement.
     pub(crate) fn make_ready_as(&mut self, at: Offset, run: Run, context: &mut ApplyContext) {
+        context.messages.page_in(self.source, at, at.plus(1));
         let kept = context.messages[self.source].get(at);
         if let Some(cursor) = &mut self.group.cursor
             && kept.is_some_and(|kept| kept.id != run.first_message_id)

@@ -384,7 +384,7 @@ impl Queue {
     /// A session's leases as grants, in queue order. With a `key_prefetch` above 1 they are in the order in which they were granted.
     pub(crate) fn grants_held(&self, store: &MessageStore, session: &Session) -> Vec<Grant> {
         let mut grants = Vec::new();
-        let mut runs = RunReader::new(&store[self.source].runs);
+        let mut runs = RunReader::new(&store[self.source]);
         for first in &session.leases {
             if let Some(lease) = self.group.leases.get(first) {
                 let renewal = session.row.renewal;
@@ -420,7 +420,7 @@ impl Queue {
         attempt: &AttemptRow,
     ) -> Vec<Grant> {
         let mut grants = Vec::new();
-        let mut runs = RunReader::new(&store[self.source].runs);
+        let mut runs = RunReader::new(&store[self.source]);
         let tell = |first, part: &LeaseRow| self.tell(store, &mut runs, first, part, &mut grants);
         self.group.each_held(attempt, tell);
         grants

@@ -31,7 +31,7 @@ impl Queue {
     }
 
     pub(crate) fn key_of(&self, store: &MessageStore, at: Offset) -> Option<KeyHash> {
-        store[self.source].keys.get(at)
+        store[self.source].key_at(at)
     }
 
     /// Whether any of its messages may be in a line.
@@ -138,7 +138,7 @@ impl Queue {
         let (messages, end) = (&context.messages[self.source], self.before_tail(end));
         // Remove the followers before the heads, or a follower that is leaving could be promoted to head of its key.
         while let Some((at, _)) = self.group.keys.places.at_or_after(first)
-            && let Some(key) = messages.keys.get(at).filter(|_| at < end)
+            && let Some(key) = messages.key_at(at).filter(|_| at < end)
         {
             self.group.keys.remove_follower(key, at);
         }

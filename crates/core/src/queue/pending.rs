@@ -114,7 +114,7 @@ impl Queue {
             // Clients acknowledge what they have read together, so most calls end one range of leases.
             let pending = self.pending_lease(first, context);
             let end = pending.map_or(first, |(start, lease)| start.plus(lease.count.into()));
-            let mut runs = RunReader::new(&context.messages[self.source].runs);
+            let mut runs = RunReader::new(&context.messages[self.source]);
             let neighbours = places.iter().zip(first.0..end.0);
             let count = neighbours.take_while(|(place, offset)| {
                 let run = runs.at(Offset(*offset));
@@ -236,7 +236,7 @@ impl Queue {
         counters.granted = counters.granted.saturating_add(1);
         counters.redelivered = counters.redelivered.saturating_add(1);
         let (store, mut grants) = (&context.messages, Vec::new());
-        let mut runs = RunReader::new(&store[self.source].runs);
+        let mut runs = RunReader::new(&store[self.source]);
         self.tell(store, &mut runs, at, &lease, &mut grants);
         for grant in grants {
             self.note_granted(&grant, session, messages, context);

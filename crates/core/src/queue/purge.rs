@@ -88,13 +88,11 @@ impl Queue {
             return;
         }
         let mut messages = Vec::new();
-        context.messages[self.source]
-            .runs
-            .each_run_in(first, end, |start, run| {
-                let id = |at: Offset| run.id_at(at.0 - start.0);
-                messages.push(id(start.max(first))..id(start.plus(run.count.into()).min(end)));
-                true
-            });
+        context.messages[self.source].each_run_in(first, end, |start, run| {
+            let id = |at: Offset| run.id_at(at.0 - start.0);
+            messages.push(id(start.max(first))..id(start.plus(run.count.into()).min(end)));
+            true
+        });
         // Sort and merge the id ranges: messages moved from other queues keep their ids, so the ranges may be unordered or overlap.
         messages.sort_unstable_by_key(|range| range.start);
         messages.dedup_by(|next, range| {

@@ -84,7 +84,7 @@ impl Queue {
 
     /// Rebuilds the queue's derived state after its rows are loaded. Returns false if the rows are inconsistent.
     pub(crate) fn derive(&mut self, store: &mut MessageStore, reasons: &mut Reasons) -> bool {
-        if !self.derive_stream(store) {
+        if !self.derive_stream(store) || !self.has_begun_no_page(store) {
             return false;
         }
         let mut here: Vec<(Offset, u64)> = Vec::new();

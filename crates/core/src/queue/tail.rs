@@ -209,6 +209,50 @@ impl Queue {
         })
     }
 
+    /// At the end of an entry: brings back the pages in which the group has passed messages that it has not finished.
+    #[inline]
+    pub(crate) fn page_in_passed(&mut self, store: &mut MessageStore) {
+        let passed = self
+            .group
+            .cursor
+            .as_mut()
+            .and_then(|it| it.passed_from.take());
+        let Some(mut at) = passed.filter(|_| !store[self.source].pages().rows.is_empty()) else {
+            return;
+        };
+        while let Some((first, count)) = self.next_begun(at) {
+            at = first.plus(count);
+            store.page_in(self.source, first, at);
+        }
+    }
+
+    /// Like `exception_at_or_after`. During a seek it leaves out the ready messages, since those may be the whole stream, and are not read.
+    pub(crate) fn next_begun(&self, mut at: Offset) -> Option<(Offset, u64)> {
+        loop {
+            let (first, count) = self.group.exception_at_or_after(at)?;
+            let is_ready = || {
+                self.group
+                    .ready
+                    .at_or_after(first)
+                    .is_some_and(|(at, _)| at == first)
+            };
+            if self.group.seeking().is_none() || first < self.group.kept_below() || !is_ready() {
+                return Some((first, count));
+            }
+            at = first.plus(count);
+        }
+    }
+
+    /// Checks a restored group: no page may have a message that it has begun.
+    pub(super) fn has_begun_no_page(&self, store: &MessageStore) -> bool {
+        let stream = &store[self.source];
+        let mut begun = core::iter::successors(self.next_begun(Offset(0)), |(first, count)| {
+            self.next_begun(first.plus(*count))
+        });
+        stream.pages().rows.is_empty()
+            || begun.all(|(first, count)| !stream.is_paged(first, first.plus(count)))
+    }
+
     /// Checks a restored group: all messages from its position to `seen_end` must be ready, and within the stream.
     pub(crate) fn tail_is_ready(&self, store: &MessageStore) -> bool {
         self.group.cursor_row().is_some_and(|cursor| {

@@ -14,7 +14,7 @@ impl State {
         keys: &[Option<KeyHash>],
     ) {
         let kept = self.queues.get(&stream).and_then(|queue| queue.kept);
-        if !kept.is_some_and(|kept| self.context.messages[kept].load_keys(first, keys)) {
+        if !kept.is_some_and(|kept| self.context.messages.load_keys(kept, first, keys)) {
             return;
         }
         if let Some((queue, _)) = self.change(stream) {

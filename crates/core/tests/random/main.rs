@@ -6,6 +6,7 @@
 mod generator;
 mod groups;
 mod keys_and_ids;
+mod pages;
 mod statuses;
 
 use std::collections::{BTreeMap, BTreeSet};

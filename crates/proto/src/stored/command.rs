@@ -27,7 +27,7 @@ use self::transact::{transact, transact_from};
 use super::error::DecodeError;
 use super::field::{Decoded, Field, convert, from_message};
 use super::parts::{client, client_from, key_prefetch, key_prefetch_from};
-use super::{partitions, users};
+use super::{pages, partitions, users};
 use crate::store;
 use crate::store::advance_schedule::Step;
 use crate::store::command::Kind;
@@ -51,7 +51,7 @@ pub struct StoredCommand {
     /// What the state machine sees.
     pub command: Command,
     /// The encoded messages of [`Command::publish`], as many as the sum of its runs' counts, or the output of a `SettleWithOutput`.
-    /// A `Produce` has its one batch here. Empty for other commands.
+    /// A `Produce` has its one batch here, and a `PageIndex` its page. Empty for other commands.
     pub messages: Vec<Bytes>,
     /// Who requested the command, for the audit log.
     pub act: Option<Box<Act>>,
@@ -113,7 +113,7 @@ impl StoredCommand {
 }
 
 /// Encodes a command. If it has a [`Command::publish`], `messages` holds its encoded messages, as many as the sum of its runs' counts.
-/// For a `SettleWithOutput` it holds the output, for a `Produce` the batch, and for any other command it is empty.
+/// For a `SettleWithOutput` it holds the output, for a `Produce` the batch, for a `PageIndex` the page, and for any other command it is empty.
 #[must_use]
 pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Bytes]) -> Bytes {
     let stored = store::Command {
@@ -151,6 +151,7 @@ pub(super) fn stored_command_from(
         },
         Some(Kind::RunSchedule(run)) => run.publish.as_mut().map(take),
         Some(Kind::Produce(produce)) => Some(std::mem::take(&mut produce.messages)),
+        Some(Kind::PageIndex(page)) => Some(std::mem::take(&mut page.messages)),
         _ => None,
     };
     Ok(StoredCommand {
@@ -167,7 +168,7 @@ pub(super) fn stored_command_from(
 
 /// The runs of the messages that a command stores.
 pub(super) fn runs_of(command: &Command) -> &[PublishRun] {
-    /// An output is found in the log as one message without a route.
+    /// An output or a page is found in the log as one message without a route.
     static OUTPUT: [PublishRun; 1] = [PublishRun {
         exchange: String::new(),
         routing_key: String::new(),
@@ -183,7 +184,7 @@ pub(super) fn runs_of(command: &Command) -> &[PublishRun] {
         options: ticketrail_core::command::RunOptions::NONE,
     }];
     match command {
-        Command::SettleWithOutput(_) => &OUTPUT,
+        Command::SettleWithOutput(_) | Command::PageIndex(_) => &OUTPUT,
         _ => command.publish().map_or(&[], |publish| &publish.runs),
     }
 }
@@ -312,6 +313,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::RetireNode(c) => Kind::RetireNode(c.to_stored()),
         Command::SetTlsPolicy(c) => Kind::SetTlsPolicy(c.to_stored()),
         Command::ChangeArchive(c) => Kind::ChangeArchive(c.to_stored()),
+        Command::PageIndex(c) => Kind::PageIndex(pages::page_index(c, messages)),
         Command::CreateUser(c) => Kind::CreateUser(c.to_stored()),
         Command::UpdateUser(c) => Kind::UpdateUser(c.to_stored()),
         Command::AddSecret(c) => Kind::AddSecret(c.to_stored()),
@@ -420,6 +422,7 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
         Kind::AdmitNode(c) => Command::AdmitNode(from_message(c)?),
         Kind::SetTlsPolicy(c) => Command::SetTlsPolicy(from_message(c)?),
         Kind::ChangeArchive(c) => Command::ChangeArchive(from_message(c)?),
+        Kind::PageIndex(c) => Command::PageIndex(pages::page_index_from(&c)?),
         Kind::CreateUser(c) => Command::CreateUser(from_message(c)?),
         Kind::UpdateUser(c) => Command::UpdateUser(from_message(c)?),
         Kind::AddSecret(c) => Command::AddSecret(from_message(c)?),

@@ -87,6 +87,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Pack(row) => Kind::Pack(row.to_stored()),
         Row::Point(row) => Kind::Point(row.to_stored()),
         Row::Retired(row) => Kind::Retired(row.to_stored()),
+        Row::Page(row) => Kind::Page(row.to_stored()),
         Row::Node(row) => Kind::Node(row.to_stored()),
     };
     store::Row { kind: Some(kind) }.encode_to_vec()
@@ -190,6 +191,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Pack(row) => Row::Pack(from_message(row)?),
         Kind::Point(row) => Row::Point(from_message(row)?),
         Kind::Retired(row) => Row::Retired(from_message(row)?),
+        Kind::Page(row) => Row::Page(from_message(row)?),
         Kind::Node(row) => Row::Node(from_message(row)?),
     })
 }

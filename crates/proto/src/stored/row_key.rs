@@ -9,6 +9,7 @@ use ticketrail_core::{
 };
 
 use super::DecodeError;
+use super::pages::{kind_number, page_key};
 
 const META: u8 = 1;
 const NAMESPACE: u8 = 2;
@@ -71,6 +72,7 @@ const ARCHIVE: u8 = 63;
 const PACK: u8 = 64;
 const POINT: u8 = 65;
 const RETIRED: u8 = 66;
+const PAGE: u8 = 67;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -160,6 +162,9 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::Pack(index) => numbers(PACK, &[*index]),
         RowKey::Point(index) => numbers(POINT, &[*index]),
         RowKey::Retired(key) => numbers(RETIRED, &[key.0]),
+        RowKey::Page(stream, page) => {
+            numbers(PAGE, &[stream.0, kind_number(page.kind), page.first])
+        }
         RowKey::Transactional(id) => {
             let (namespace, user) = (id.namespace.as_bytes(), id.user.0.to_be_bytes());
             joined(TRANSACTIONAL, &[namespace, &[0], &user, id.name.as_bytes()])
@@ -182,6 +187,10 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
         PACK => RowKey::Pack(number(rest)?),
         POINT => RowKey::Point(number(rest)?),
         RETIRED => RowKey::Retired(ObjectKey(number(rest)?)),
+        PAGE => RowKey::Page(
+            QueueId(number(rest)?),
+            page_key(number(rest)?, number(rest)?).ok_or(BAD)?,
+        ),
         NAMESPACE => {
             let name = std::str::from_utf8(std::mem::take(rest)).map_err(|_| BAD)?;
             RowKey::Namespace(name.to_owned())

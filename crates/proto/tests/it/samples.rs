@@ -9,6 +9,7 @@ mod keys;
 mod labels;
 mod letters;
 mod messages;
+mod pages;
 mod policies;
 mod producers;
 mod rabbitmq;
@@ -177,6 +178,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(transactions::commands());
     all.extend(tls::commands());
     all.extend(archive::commands());
+    all.extend(pages::commands());
     all.extend(users::commands());
     all.extend(rabbitmq::commands());
     all.extend(redis::commands());

@@ -1,5 +1,6 @@
 //! Reads the contents of a backup: a state, and the bytes of every message in it.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -11,6 +12,7 @@ use ticketrail_storage::{Backup, BackupManifest};
 
 use super::RestoreError;
 use crate::compaction::normalise;
+use crate::state::pages::{PageCache, page_in};
 use crate::state::rows::Reading;
 
 /// How many runs of messages one `State::survey` call visits. It can be large, since scanning a backup's state blocks no apply loop.
@@ -25,7 +27,7 @@ pub struct BackupContents {
     pub queues: u64,
     /// Messages in any state.
     pub messages: u64,
-    /// The size of the messages, with headers and properties. A message that several queues share counts once.
+    /// The size of the messages, with headers and properties. A message that several queues share counts once, unless a stream has it in a page.
     pub message_bytes: u64,
     /// Users, without `anonymous`.
     pub users: u64,
@@ -74,7 +76,8 @@ impl Opened {
     /// Reads the state and checks it. If the backup `relies_on_packs`, it may lack the bodies that they have.
     pub(super) fn read(folder: &Path, relies_on_packs: bool) -> Result<Self, RestoreError> {
         let backup = Backup::open_in(folder)?;
-        let state = read_state(&backup.state()?)?;
+        let mut state = read_state(&backup.state()?)?;
+        find_pages(&backup, &mut state)?;
         let manifest = *backup.manifest();
         if state.cluster_id() != Some(manifest.owner.cluster_id) {
             return Err(broken(&"its state is of another cluster, or of none yet"));
@@ -125,15 +128,11 @@ impl Opened {
     pub(super) fn each_body(&self, each: &mut EachBody<'_>) -> Result<(), RestoreError> {
         let mut bodies = self.backup.bodies()?;
         let mut wanted = self.wanted.as_slice();
-        let missing = |index: u64| {
-            let what = format!("the bytes of log entry {index} are missing");
-            Err(RestoreError::Broken(what))
-        };
         let mut items = Vec::new();
         while let Some((index, payload)) = bodies.next()? {
             wanted = &wanted[wanted.partition_point(|(of, _)| *of < index.min(self.packed_end))..];
             match wanted.first() {
-                Some((first, _)) if *first < index => return missing(*first),
+                Some((first, _)) if *first < index => return Err(missing(*first)),
                 _ => {}
             }
             let here = wanted.partition_point(|(of, _)| *of == index);
@@ -152,7 +151,9 @@ impl Opened {
             })?;
         }
         let mut unread = wanted.iter().filter(|(index, _)| *index >= self.packed_end);
-        unread.next().map_or(Ok(()), |(index, _)| missing(*index))
+        unread
+            .next()
+            .map_or(Ok(()), |(index, _)| Err(missing(*index)))
     }
 }
 
@@ -168,6 +169,34 @@ pub(super) fn read_state(rows: &Snapshot) -> Result<State, RestoreError> {
     reading.state().map_err(|error| broken(&error))
 }
 
+/// Checks all pages of the state's indexes, and lets it read them from the backup.
+fn find_pages(backup: &Backup, state: &mut State) -> Result<(), RestoreError> {
+    let mut wanted = Vec::from_iter(state.pages().map(|row| row.stored));
+    wanted.sort_unstable_by_key(|page| Reverse(page.index));
+    let (mut bodies, mut places) = (backup.bodies()?, BTreeMap::new());
+    while let Some(next) = wanted.last() {
+        let found = bodies.next()?.filter(|(index, _)| *index <= next.index);
+        let (index, payload) = found.ok_or_else(|| missing(next.index))?;
+        while let Some(page) = wanted.pop_if(|page| page.index == index) {
+            page_in(payload.clone(), &page)
+                .map_err(|why| broken(&format!("the page in log entry {index}: {why}")))?;
+            places.insert(index, (bodies.offset(), payload.len()));
+        }
+    }
+    let read = move |index| {
+        let (end, bytes) = places[&index];
+        bodies
+            .read_again(end, bytes)
+            .map_err(|error| error.to_string())
+    };
+    state.read_pages_from(&(PageCache::new(read, || ()) as _));
+    Ok(())
+}
+
+fn missing(index: u64) -> RestoreError {
+    RestoreError::Broken(format!("the bytes of log entry {index} are missing"))
+}
+
 fn broken(error: &dyn std::fmt::Display) -> RestoreError {
     RestoreError::Broken(error.to_string())
 }
@@ -175,27 +204,39 @@ fn broken(error: &dyn std::fmt::Display) -> RestoreError {
 /// Lists the state's live bodies as (log index, messages in that entry), sorted, without those that streams have before `packed_end`. Adds
 /// the count and size of all its messages to `contents`.
 fn survey(state: &State, packed_end: u64, contents: &mut BackupContents) -> Vec<(u64, Items)> {
-    let mut wanted = Vec::new();
-    let mut tell = |run: LiveRun| {
-        if !run.is_output {
-            contents.messages += u64::from(run.count);
-            let share = run.bytes / u64::from(run.copies.max(1));
-            contents.message_bytes = contents.message_bytes.saturating_add(share);
+    let all = |cursor, tell: &mut dyn FnMut(LiveRun)| {
+        let mut at = Some(cursor);
+        while let Some(from) = at {
+            at = state.survey(from, SURVEY_RUNS, tell);
         }
-        if run.is_in_stream && run.body.position.index < packed_end {
-            return;
-        }
-        let items = Items {
-            place: run.body.position.place,
-            first_item: run.body.item,
-            count: run.count,
-        };
-        wanted.push((run.body.position.index, items));
     };
-    let mut at = Some(SurveyCursor::default());
-    while let Some(from) = at {
-        at = state.survey(from, SURVEY_RUNS, &mut tell);
+    let mut count = |messages: u64, bytes: u64| {
+        contents.messages += messages;
+        contents.message_bytes = contents.message_bytes.saturating_add(bytes);
+    };
+    for paged in state.pages().flat_map(|row| &row.bodies) {
+        count(paged.messages, paged.bytes);
     }
+    all(
+        SurveyCursor::default().without_paged_messages(),
+        &mut |run| {
+            if !run.is_output {
+                count(run.count.into(), run.bytes / u64::from(run.copies.max(1)));
+            }
+        },
+    );
+    let mut wanted = Vec::new();
+    all(
+        SurveyCursor::default().with_streams_from(packed_end),
+        &mut |run| {
+            let items = Items {
+                place: run.body.position.place,
+                first_item: run.body.item,
+                count: run.count,
+            };
+            wanted.push((run.body.position.index, items));
+        },
+    );
     wanted.sort_unstable();
     wanted
 }

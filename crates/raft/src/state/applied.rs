@@ -22,6 +22,7 @@ use super::disk_space::DiskSpace;
 use super::divergence::{Digests, Diverged};
 use super::figures::Counts;
 use super::offloaded::{Offload, Offloaded};
+use super::pages::PageCache;
 use super::pins::Pins;
 use super::read_confirmation::Answered;
 use super::rows;
@@ -108,6 +109,7 @@ pub(crate) struct ReplicaState {
     pub(crate) answered: Answered,
     pub(crate) pins: Arc<Pins>,
     pub(crate) offloaded: Arc<Offloaded>,
+    pub(crate) pages: Arc<PageCache>,
     applied: Mutex<AppliedState>,
     pub(crate) digests: Digests,
     pub(crate) on_divergence: OnceLock<OnDivergence>,
@@ -178,9 +180,11 @@ impl ReplicaState {
         node_id: NodeId,
         now: Clock,
         sink: Arc<dyn AppliedSink>,
-        applied: AppliedState,
+        mut applied: AppliedState,
+        pages: Arc<PageCache>,
         replay_upto: Option<u64>,
     ) -> Self {
+        applied.state.read_pages_from(&(pages.clone() as _));
         Self {
             node_id,
             now,
@@ -192,6 +196,7 @@ impl ReplicaState {
             answered: Answered::default(),
             pins: Arc::default(),
             offloaded: Arc::default(),
+            pages,
             applied: Mutex::new(applied),
             digests: Digests::default(),
             on_divergence: OnceLock::new(),
@@ -370,12 +375,13 @@ impl ReplicaState {
     /// snapshot.
     pub(crate) fn replace(
         &self,
-        state: State,
+        mut state: State,
         rows: Changes,
         last: Option<LogId>,
         membership: StoredMembership,
         go_on: impl FnOnce(),
     ) {
+        state.read_pages_from(&(self.pages.clone() as _));
         let mut applied = self.lock();
         self.pins.break_all();
         go_on();

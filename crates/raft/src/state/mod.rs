@@ -6,6 +6,7 @@ pub(crate) mod disk_space;
 pub(crate) mod divergence;
 pub(crate) mod figures;
 pub(crate) mod offloaded;
+pub(crate) mod pages;
 pub(crate) mod pins;
 pub(crate) mod read_confirmation;
 pub(crate) mod rows;

@@ -472,6 +472,7 @@ impl Node {
             now,
             Arc::new(NoSink),
             applied,
+            crate::state::pages::PageCache::empty(),
             None,
         ));
         let stored = Stored {

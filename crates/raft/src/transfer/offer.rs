@@ -318,6 +318,7 @@ mod tests {
                 now,
                 Arc::new(NoSink),
                 applied,
+                crate::state::pages::PageCache::empty(),
                 None,
             )),
         };

@@ -109,8 +109,8 @@ fn find_all(state: &State, log: &Log, last_kept: u64) -> Result<Option<Newest>, 
             Some(_) => {}
         }
     };
-    // The archive has the earlier ones.
-    let mut at = Some(SurveyCursor::within(state.packed_end()..u64::MAX));
+    // The archive has the earlier ones. This node may not have the snapshot's pages yet.
+    let mut at = Some(SurveyCursor::within(state.packed_end()..u64::MAX).without_paged_messages());
     while let Some(from) = at {
         at = state.survey(from, usize::MAX, &mut look_up);
     }

@@ -317,6 +317,10 @@ metrics! {
         "1 while publishes are refused because this node, or one it replicates to, is at this limit.";
 
     // The archive.
+    INDEX_PAGES = Gauge "ticketrail_index_pages" []
+        "Pages of streams' indexes, which an archive has moved from the memory to the disk.";
+    INDEX_PAGE_READS = Counter "ticketrail_index_page_reads_total" []
+        "Pages that this node has read from its disk. Each read holds up its other work.";
     ARCHIVE_FAILING = Gauge "ticketrail_archive_failing" ["work"]
         "1 while this node's last attempt at this work on the archive has failed. These metrics exist only with an archive.";
     ARCHIVE_POINT = Gauge "ticketrail_archive_restore_point_timestamp_seconds" []

@@ -94,6 +94,12 @@ impl MetricSources {
         sums(&queues, &mut text);
         queues.jobs.write(&mut text);
         queues.deduplication_ids.write(&mut text);
+        let replica = self.node.broker.replica();
+        text.one(
+            &n::INDEX_PAGES,
+            replica.with_state(|state| state.page_count()),
+        );
+        text.one(&n::INDEX_PAGE_READS, replica.page_reads());
         archive::write(self.node.broker.archive_status().as_ref(), &mut text);
         caps::write(&replica.with_state(State::caps), &mut text);
         replica.with_state(Quotas::of).write(&mut text);

@@ -193,8 +193,22 @@ impl BackupBodies {
         Ok(Some((index, body)))
     }
 
+    /// Where in the file the last payload that was returned ends.
+    pub fn offset(&self) -> u64 {
+        self.seal.bytes - self.piece.len() as u64
+    }
+
+    /// A payload of this length that ends at that offset. It is not checked again.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub fn read_again(&self, end: u64, length: usize) -> Result<Bytes, BackupError> {
+        let read = read_up_to(&*self.file, end - length as u64, length);
+        Ok(read.map_err(BackupError::io("read", BODIES))?.into())
+    }
+
     fn damaged(&self, reason: &str) -> BackupError {
-        BackupError::damaged(BODIES, self.seal.bytes - self.piece.len() as u64, reason)
+        BackupError::damaged(BODIES, self.offset(), reason)
     }
 
     /// Reads until `wanted` bytes are buffered, or the file ends.

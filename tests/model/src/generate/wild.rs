@@ -3,14 +3,14 @@
 use ticketrail_core::command::{
     AdmitNode, AttachConsumer, Bootstrap, ChangePolicies, Command, CreateNamespace, CreateQueue,
     DeleteNamespace, DeleteProducer, DeleteQueue, DetachConsumer, Entry, NodeBooted, OpenProducer,
-    ProducerPast, ProducerSequence, Publish, PublishRequest, PublishRun, PurgeQueue, PurgeRest,
-    Receive, RetimeMessages, RetireNode, SessionsLost, SetPrefetch, SetTlsPolicy, SetVersion,
-    Settle, SettleKind, SettleRange, Stamps, UpdateQueue,
+    PageIndex, ProducerPast, ProducerSequence, Publish, PublishRequest, PublishRun, PurgeQueue,
+    PurgeRest, Receive, RetimeMessages, RetireNode, SessionsLost, SetPrefetch, SetTlsPolicy,
+    SetVersion, Settle, SettleKind, SettleRange, Stamps, UpdateQueue,
 };
 use ticketrail_core::{
-    BootId, DiskId, Fence, LeaseTime, NodeId, Offset, OnReject, Owner, ProducerId, QueueChanges,
-    QueueId, QueueKind, QueueSettings, RetryBackoff, STATE_VERSION, SessionId, SessionMode, UserId,
-    WallTime, join_group, limits,
+    BootId, DiskId, Fence, LeaseTime, NodeId, Offset, OnReject, Owner, PageKey, PageKind,
+    ProducerId, QueueChanges, QueueId, QueueKind, QueueSettings, RetryBackoff, STATE_VERSION,
+    SessionId, SessionMode, UserId, WallTime, join_group, limits,
 };
 
 use super::super::dice::Dice;
@@ -323,7 +323,7 @@ pub(super) fn settle(dice: &mut Dice) -> Settle {
 }
 
 fn command(dice: &mut Dice) -> Command {
-    match dice.below(40) {
+    match dice.below(41) {
         0 => Command::Bootstrap(Bootstrap {
             cluster_id: u128::from(dice.below(2)),
             hash_seed: dice.below(2),
@@ -453,6 +453,16 @@ fn command(dice: &mut Dice) -> Command {
             policy: *dice.pick(&tls::POLICIES),
         }),
         38 => Command::ChangeArchive(super::archive::change(dice, &Default::default()).into()),
+        39 => Command::PageIndex(PageIndex {
+            stream: QueueId(number(dice)),
+            page: PageKey {
+                kind: *dice.pick(&[PageKind::Runs, PageKind::Keys, PageKind::Pieces(1)]),
+                first: number(dice),
+            },
+            end: number(dice),
+            checksum: number(dice),
+            bytes: number(dice) as u32,
+        }),
         _ => Command::Settle(settle(dice)),
     }
 }

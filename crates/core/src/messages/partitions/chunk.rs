@@ -1,13 +1,19 @@
 //! Neighbouring pieces of one partition, packed into a few bytes each. A chunk is one stored row.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::collections::varint::{put_varint, varint};
+use crate::data::id::Offset;
 use crate::data::limits::PIECE_CHUNK;
+use crate::data::pages::PageRef;
 use crate::data::partitions::Piece;
+use crate::messages::pages::Pages;
 
 pub(super) struct PieceChunk {
-    /// All pieces but the last, each as its differences from the one before it.
+    /// The page that has the chunk's earlier pieces, and where those begin in the stream. Derived from the page's row.
+    pub(super) page: Option<Box<(PageRef, Offset)>>,
+    /// All other pieces but the last, each as its differences from the one before it.
     packed: Vec<u8>,
     last_packed: Piece,
     /// The last piece is not packed, since it can still grow.
@@ -15,12 +21,14 @@ pub(super) struct PieceChunk {
     pub(super) max_time_ms: i64,
     /// The number of messages in all pieces.
     pub(super) messages: u64,
-    len: usize,
+    /// The number of pieces, without those of the page.
+    pub(super) len: usize,
 }
 
 impl PieceChunk {
     pub(super) fn new(first: Piece) -> Self {
         Self {
+            page: None,
             packed: Vec::new(),
             last_packed: Piece::default(),
             last: first,
@@ -65,7 +73,18 @@ impl PieceChunk {
     }
 
     /// The pieces that have messages.
-    pub(super) fn pieces(&self) -> impl Iterator<Item = Piece> {
+    pub(super) fn pieces(&self, pages: &Pages) -> impl Iterator<Item = Piece> + use<'_> {
+        let page = self.page.as_deref().map(|(page, _)| pages.read(page));
+        let paged = (0..).map_while(move |k| page.as_ref()?.pieces.get(k).copied());
+        paged.chain(self.unpaged())
+    }
+
+    /// Where the chunk's page begins in the stream, if it has one.
+    pub(super) fn paged_from(&self) -> Option<Offset> {
+        self.page.as_deref().map(|(_, first)| *first)
+    }
+
+    pub(super) fn unpaged(&self) -> impl Iterator<Item = Piece> {
         let (mut bytes, mut before) = (self.packed.as_slice(), Piece::default());
         let packed = core::iter::from_fn(move || {
             let mut next = || varint(&mut bytes);
@@ -92,7 +111,7 @@ impl PieceChunk {
     /// The pieces as their row stores them.
     pub(super) fn row(&self) -> Vec<Piece> {
         let end_mark = Some(self.last).filter(|last| last.count == 0);
-        self.pieces().chain(end_mark).collect()
+        self.unpaged().chain(end_mark).collect()
     }
 
     fn pack_last(&mut self) {

@@ -4,6 +4,7 @@
 //! piece of partition 0. A cut touches no partition: their starts are derived from the stream's first offset.
 
 mod chunk;
+mod paged;
 mod removal;
 
 use alloc::collections::BTreeMap;
@@ -15,7 +16,6 @@ use crate::collections::on_demand::Empty;
 use crate::collections::tracked::Tracked;
 use crate::data::digest;
 use crate::data::id::{KeyHash, Offset, QueueId, WallTime};
-use crate::data::limits::PIECE_CHUNK;
 use crate::data::partitions::{PartitionView, Piece};
 use crate::data::row::{Row, RowKey, Run};
 
@@ -25,6 +25,8 @@ pub(crate) struct Partitions {
     chunks: Tracked<(u32, u64), PieceChunk>,
     /// The keys of the other chunks, by where they end in the stream.
     closed: BTreeMap<Offset, (u32, u64)>,
+    /// The keys of the chunks that have a page, by where they begin in the stream.
+    paged: BTreeMap<Offset, (u32, u64)>,
     /// The offsets below which partitions were trimmed.
     pub(crate) trimmed: Tracked<u32, u64>,
     /// Whether any partition may have a gap. It differs between nodes, and no answer depends on it.
@@ -35,6 +37,7 @@ impl Empty for Partitions {
     const EMPTY: &'static Self = &Self {
         chunks: Tracked::new(),
         closed: BTreeMap::new(),
+        paged: BTreeMap::new(),
         trimmed: Tracked::new(),
         has_gaps: false,
     };
@@ -83,10 +86,7 @@ impl Partitions {
     /// Loads a stored row. Returns false if it is invalid.
     pub(crate) fn load(&mut self, partition: u32, offset: u64, pieces: &[Piece]) -> bool {
         let chunk = PieceChunk::load(pieces).filter(|_| pieces[0].offset >= offset);
-        chunk.is_some_and(|chunk| {
-            self.has_gaps |= chunk.messages != chunk.last.end() - offset;
-            self.chunks.load((partition, offset), chunk)
-        })
+        chunk.is_some_and(|chunk| self.chunks.load((partition, offset), chunk))
     }
 
     /// Finds the closed chunks after a restore. Returns false if a piece lies beyond the stream's end.
@@ -96,6 +96,8 @@ impl Partitions {
                 self.closed.insert(chunk.last.stream_end(), *key);
             }
         }
+        self.has_gaps =
+            (self.chunks.iter()).any(|(key, chunk)| chunk.messages != chunk.last.end() - key.1);
         self.chunks
             .values()
             .all(|chunk| chunk.last.stream_end() <= end)
@@ -202,8 +204,12 @@ impl Messages {
                 start = chunk.last.end();
                 continue;
             }
+            if chunk.paged_from() >= Some(first) {
+                start = begins;
+                break;
+            }
             let cut = chunk
-                .pieces()
+                .pieces(self.pages())
                 .take_while(|it| it.stream_offset < first)
                 .last();
             start = cut.map_or(begins, |cut| cut.in_partition(first).min(cut.end()));
@@ -255,8 +261,9 @@ impl Messages {
 
     /// The greatest time in those pieces.
     pub(crate) fn max_time_ms(&self, partition: u32, from: u64) -> Option<i64> {
-        let first = self.pieces(partition, from).take(PIECE_CHUNK);
-        let later = self.partitions().chunks_from(partition, from).skip(1);
+        let mut later = self.partitions().chunks_from(partition, from);
+        let end = later.next().map_or(u64::MAX, |(_, chunk)| chunk.last.end());
+        let first = self.pieces_in(partition, from, |chunk| chunk.last.end() <= end);
         let later = later.map(|(_, chunk)| chunk).filter(|it| it.messages > 0);
         first
             .map(|piece| piece.max_time_ms)
@@ -279,7 +286,7 @@ impl Messages {
         let all = self
             .unindexed(partition)
             .into_iter()
-            .chain(chunks.flat_map(PieceChunk::pieces));
+            .chain(chunks.flat_map(|chunk| chunk.pieces(self.pages())));
         all.skip_while(move |piece| piece.end() <= from)
     }
 

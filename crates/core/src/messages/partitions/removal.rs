@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use super::chunk::PieceChunk;
 use super::{Messages, Partitions, plain_piece};
+use crate::data::pages::PageKey;
 use crate::data::partitions::Piece;
 use crate::messages::gaps::PiecePart;
 
@@ -42,26 +43,28 @@ impl Messages {
                 let within = |it: Piece| it.end().min(to).saturating_sub(it.offset.max(from));
                 match from <= start && chunk.last.end() <= to {
                     true => chunk.messages,
-                    false => chunk.pieces().map(within).sum(),
+                    false => chunk.pieces(self.pages()).map(within).sum(),
                 }
             });
         counts.sum()
     }
 
-    /// Removes parts of pieces, which ascend by partition and offset.
-    pub(in crate::messages) fn remove_pieces(&mut self, parts: &[PiecePart]) {
+    /// Removes parts of pieces, which ascend by partition and offset. Returns the pages whose pieces are in the memory again.
+    pub(in crate::messages) fn remove_pieces(&mut self, parts: &[PiecePart]) -> Vec<PageKey> {
+        let mut unpaged = Vec::new();
         let Some(stream) = self.stream.as_deref_mut() else {
-            return;
+            return unpaged;
         };
         let mut index = core::mem::take(&mut *stream.partitions);
         for mut left in parts.chunk_by(|one, next| one.partition == next.partition) {
-            while let Some(rest) = index.rewrite(left, self) {
+            while let Some(rest) = index.rewrite(left, self, &mut unpaged) {
                 left = rest;
             }
         }
         if let Some(stream) = self.stream.as_deref_mut() {
             *stream.partitions = index;
         }
+        unpaged
     }
 
     /// The beginning of a piece, up to an offset of its partition.
@@ -85,6 +88,7 @@ impl Partitions {
         &mut self,
         mut parts: &'a [PiecePart],
         messages: &Messages,
+        unpaged: &mut Vec<PageKey>,
     ) -> Option<&'a [PiecePart]> {
         let &PiecePart {
             partition, offset, ..
@@ -93,8 +97,9 @@ impl Partitions {
         let (mut key, mut left) = (start, Vec::new());
         let is_last = loop {
             let chunk = self.chunks.remove(&key)?;
+            unpaged.extend(self.detach(key, &chunk));
             let parts_before = parts.len();
-            for mut piece in chunk.pieces() {
+            for mut piece in chunk.pieces(messages.pages()) {
                 while let Some(part) = parts.first().filter(|part| part.offset < piece.end()) {
                     if part.offset > piece.offset {
                         left.push(messages.piece_before(piece, part.offset));
@@ -117,11 +122,24 @@ impl Partitions {
             }
             key = next;
         };
-        let (mut key, mut chunk) = (start, PieceChunk::new(*left.first()?));
-        for piece in &left[1..] {
+        self.pack(start, &left, is_last)?;
+        self.has_gaps = true;
+        // Nothing lies behind the last chunk.
+        Some(if is_last { &[] } else { parts })
+    }
+
+    /// Stores pieces in as many chunks as they need, from `key` on. `None` if there are none.
+    pub(super) fn pack(
+        &mut self,
+        mut key: (u32, u64),
+        pieces: &[Piece],
+        is_last: bool,
+    ) -> Option<()> {
+        let mut chunk = PieceChunk::new(*pieces.first()?);
+        for piece in &pieces[1..] {
             if !chunk.push(*piece) {
                 self.closed.insert(chunk.last.stream_end(), key);
-                let next = (partition, chunk.last.end());
+                let next = (key.0, chunk.last.end());
                 let full = core::mem::replace(&mut chunk, PieceChunk::new(*piece));
                 self.chunks.insert(core::mem::replace(&mut key, next), full);
             }
@@ -130,8 +148,6 @@ impl Partitions {
             self.closed.insert(chunk.last.stream_end(), key);
         }
         self.chunks.insert(key, chunk);
-        self.has_gaps = true;
-        // Nothing lies behind the last chunk.
-        Some(if is_last { &[] } else { parts })
+        Some(())
     }
 }

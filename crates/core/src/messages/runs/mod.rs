@@ -14,6 +14,7 @@ use core::ops::Range;
 use crate::collections::on_demand::OnDemand;
 use crate::collections::tracked::Tracked;
 use crate::data::id::{MessageId, Offset, saturating_u32};
+use crate::data::pages::PageRef;
 use crate::data::row::{Run, RunSeries};
 use crate::data::status::Output;
 
@@ -41,6 +42,16 @@ impl EntryPart {
             index: output.index,
             messages: 1,
             bytes: output.bytes.get().into(),
+            shared: None,
+        }
+    }
+
+    /// The bytes of a page, which count as one message.
+    pub(crate) fn of_page(page: &PageRef) -> Self {
+        Self {
+            index: page.index,
+            messages: 1,
+            bytes: page.bytes.into(),
             shared: None,
         }
     }
@@ -89,7 +100,7 @@ impl Runs {
 
     /// The run that holds this offset, and where it begins.
     pub(crate) fn at(&self, at: Offset) -> Option<(Offset, Run)> {
-        RunReader::new(self).at(at)
+        RunReader::in_memory(self).at(at)
     }
 
     /// Speeds up lookups near `at`, where messages are being delivered.
@@ -133,29 +144,49 @@ impl Runs {
         true
     }
 
-    /// Visits the runs that contain `first..end`, each with its start, until `each` returns false.
-    pub(crate) fn each_run_in(
+    /// Visits the runs that contain `first..end`, each with its start, until `each` returns false. Returns whether it has reached `end`.
+    pub(super) fn each_run_in(
         &self,
         first: Offset,
         end: Offset,
         mut each: impl FnMut(Offset, Run) -> bool,
-    ) {
+    ) -> bool {
         let mut at = first;
         while at < end {
             let Some((start, chunk)) = self.chunks.last_in(..=at) else {
-                return;
+                return false;
             };
             let stop = end.min(start.plus(chunk.messages));
             if stop <= at || !each_run(chunk, *start, at, stop, &mut each) {
-                return;
+                return false;
             }
             at = stop;
         }
+        true
+    }
+
+    /// The offsets of each chunk that begins at or after `from`.
+    pub(super) fn chunks_from(&self, from: Offset) -> impl Iterator<Item = Range<u64>> {
+        let chunks = self.chunks.range(from..);
+        chunks.map(|(at, chunk)| at.0..at.plus(chunk.messages).0)
+    }
+
+    /// About where the chunks end whose bodies are all in log entries before `index`. It relies on the order of most bodies.
+    pub(crate) fn end_before_entry(&self, index: u64, mut end: Offset) -> Offset {
+        let mut first = Offset(0);
+        while first < end {
+            let middle = first.plus((end.0 - first.0) / 2);
+            match self.chunks.last_in(..=middle) {
+                Some((at, chunk)) if chunk.indexes.1 >= index => end = first.max(*at),
+                _ => first = middle.plus(1),
+            }
+        }
+        end
     }
 
     /// Skips the chunks of `first..end` that have no body in the log entries `indexes`, at most `skips_max` of them. Returns the messages
     /// that remain of the next chunk, which are none if it stopped early, and how many chunks it has skipped.
-    pub(crate) fn seek_bodies(
+    pub(super) fn seek_bodies(
         &self,
         Range { start: first, end }: Range<Offset>,
         indexes: &Range<u64>,
@@ -219,15 +250,16 @@ impl Runs {
 
     /// Loads a stored chunk; the queue's next offset is `next`. Returns false if the chunk is invalid.
     pub(crate) fn load(&mut self, first: Offset, stored: &[RunSeries], next: Offset) -> bool {
-        let Some(mut chunk) = RunChunk::restored(stored) else {
-            return false;
-        };
-        match first.0.checked_add(chunk.messages) {
-            Some(end) if end == next.0 => {}
-            Some(end) if end < next.0 => chunk.close(),
-            _ => return false,
+        restored(first, stored, next).is_some_and(|chunk| self.chunks.load(first, chunk))
+    }
+
+    /// Adds the chunks of a page, whose messages the caller must `revive`.
+    pub(super) fn put_back(&mut self, paged: &Self, next: Offset) {
+        for (first, chunk) in paged.chunks.iter() {
+            if let Some(chunk) = restored(*first, &stored(*first, chunk), next) {
+                self.chunks.insert(*first, chunk);
+            }
         }
-        self.chunks.load(first, Box::new(chunk))
     }
 
     /// Counts the stored messages `first..end` as live and reports them. Returns false if they are not stored.
@@ -257,6 +289,20 @@ impl Runs {
     pub(crate) fn all_live(&self) -> bool {
         self.chunks.values().all(|chunk| chunk.live > 0)
     }
+}
+
+/// The chunk of a stored row, if that is valid in a queue whose next offset is `next`.
+fn restored(first: Offset, stored: &[RunSeries], next: Offset) -> Option<Box<RunChunk>> {
+    let mut chunk = RunChunk::restored(stored)?;
+    if first
+        .0
+        .checked_add(chunk.messages)
+        .filter(|end| *end <= next.0)?
+        < next.0
+    {
+        chunk.close();
+    }
+    Some(Box::new(chunk))
 }
 
 /// Unpacks a chunk into the form that its row stores.
