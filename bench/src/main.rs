@@ -5,6 +5,7 @@
 //! [`run`], then `loads` (what is measured), `drivers` (how each system's client does it), `servers` (how each
 //! system is started) and `page` (what is told).
 
+mod archive;
 mod ca;
 mod drivers;
 mod floor;

@@ -18,7 +18,7 @@ use crate::results::{Figures, Measurement, Outcome, Results, Run};
 use crate::servers::{Programs, Servers, grpc_endpoints};
 use crate::system::{System, kafka_home};
 use crate::versions::versions;
-use crate::{RunArguments, page, user};
+use crate::{RunArguments, archive, page, user};
 
 /// How long servers may take until they serve.
 const READY_WITHIN: Duration = Duration::from_secs(120);
@@ -87,6 +87,7 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                 | System::TicketrailTls
                 | System::TicketrailTlsClients
                 | System::TicketrailUser
+                | System::TicketrailArchive
                 | System::TicketrailSqs => session.measure::<Ticketrail>(&loads).await?,
                 System::Rabbitmq | System::TicketrailAmqp => {
                     session.measure::<Rabbitmq>(&loads).await?;
@@ -128,7 +129,13 @@ impl Session<'_> {
                 first_messages: 0,
                 measured: Duration::from_secs(self.arguments.seconds),
             };
-            let measuring = loads::measure::<B>(*load, &mut servers, span);
+            let watching = archive::watch(servers.endpoints());
+            let measuring = async {
+                tokio::select! {
+                    measured = loads::measure::<B>(*load, &mut servers, span) => measured,
+                    trouble = watching, if self.system == System::TicketrailArchive => Err(trouble),
+                }
+            };
             let measured = timeout(LOAD_MAX + load.duration(span), measuring).await;
             let measured = measured
                 .context("took too long")
@@ -158,6 +165,9 @@ impl Session<'_> {
         ready::<B>(&mut servers).await?;
         if self.system == System::TicketrailUser {
             user::close(&servers.endpoints()).await?;
+        }
+        if self.system == System::TicketrailArchive {
+            archive::enable(&servers).await?;
         }
         if self.system.is_gateway() {
             // The driver uses the first node. That must be the leader, as it is for RabbitMQ and for the gRPC client.

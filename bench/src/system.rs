@@ -23,6 +23,8 @@ pub(crate) enum System {
     TicketrailTlsClients,
     /// Ticketrail without TLS, closed, with the loads as a user. Only when asked for by name.
     TicketrailUser,
+    /// Ticketrail with an archive in a folder. Only when asked for by name.
+    TicketrailArchive,
     /// Ticketrail through its AMQP port, with RabbitMQ's client. Only when asked for by name.
     TicketrailAmqp,
     /// Ticketrail through its Redis port, with streams. Only when asked for by name.
@@ -53,13 +55,14 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 20] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::Ticketrail,
         Self::TicketrailThreads,
         Self::TicketrailBefore,
         Self::TicketrailTls,
         Self::TicketrailTlsClients,
         Self::TicketrailUser,
+        Self::TicketrailArchive,
         Self::TicketrailAmqp,
         Self::TicketrailRedis,
         Self::TicketrailRedisLists,
@@ -94,6 +97,7 @@ impl System {
             Self::TicketrailTls => "Ticketrail, TLS",
             Self::TicketrailTlsClients => "Ticketrail, TLS for clients",
             Self::TicketrailUser => "Ticketrail, as a user",
+            Self::TicketrailArchive => "Ticketrail, archive",
             Self::TicketrailAmqp => "Ticketrail, AMQP",
             Self::TicketrailRedis => "Ticketrail, XADD",
             Self::TicketrailRedisLists => "Ticketrail, LPUSH",
@@ -126,6 +130,9 @@ impl System {
             Self::TicketrailTlsClients => "the same, with TLS for clients alone.",
             Self::TicketrailUser => {
                 "the same, closed and without TLS. The load logs in by a token, and has its rights on a prefix."
+            }
+            Self::TicketrailArchive => {
+                "the same, with an archive in a folder on the same disk. A load fails unless the uploads keep up with it."
             }
             Self::TicketrailAmqp => {
                 "the same nodes through the leader's AMQP port, with the client and the calls that RabbitMQ gets."
@@ -218,6 +225,7 @@ impl System {
                 Self::TicketrailTls
                     | Self::TicketrailTlsClients
                     | Self::TicketrailUser
+                    | Self::TicketrailArchive
                     | Self::TicketrailSqs
                     | Self::TicketrailKafka
                     | Self::RedisLists
@@ -241,6 +249,7 @@ impl System {
                 load,
                 Load::EndToEnd | Load::Publish | Load::Sync64 | Load::Sync1
             ),
+            Self::TicketrailArchive => matches!(load, Load::Stream | Load::EndToEnd),
             Self::TicketrailRedis => Self::TicketrailAmqp.does(load) || load == Load::Stream,
             Self::TicketrailRedisLists | Self::RedisLists => {
                 matches!(load, Load::Publish | Load::Sync64 | Load::Sync1)

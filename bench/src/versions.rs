@@ -25,6 +25,7 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
             | System::TicketrailTls
             | System::TicketrailTlsClients
             | System::TicketrailUser
+            | System::TicketrailArchive
             | System::TicketrailAmqp
             | System::TicketrailRedis
             | System::TicketrailRedisLists

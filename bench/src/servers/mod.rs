@@ -58,7 +58,7 @@ impl Servers {
         fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
         let folder = folder.canonicalize()?;
         let plan = match system {
-            System::Ticketrail | System::TicketrailUser => {
+            System::Ticketrail | System::TicketrailUser | System::TicketrailArchive => {
                 ticketrail::plan(&folder, &programs.ticketrail, Tls::Off)?
             }
             System::TicketrailThreads => {
