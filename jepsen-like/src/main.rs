@@ -65,6 +65,9 @@ struct RunArguments {
     /// The same seed gives the same sequence of faults [default: a new one]
     #[arg(long)]
     seed: Option<u64>,
+    /// Give the cluster an archive in a bucket that the tester serves, and replay a stream that has left the disks
+    #[arg(long, conflicts_with = "compose")]
+    archive: bool,
     /// Test the containers of deploy/compose.yaml
     #[arg(long, conflicts_with = "unprivileged")]
     compose: bool,
@@ -143,7 +146,7 @@ impl RunArguments {
         };
         let mut nemeses = Vec::new();
         for nemesis in chosen::<Nemesis>(&self.nemesis) {
-            let Some(obstacle) = nemesis.obstacle(isolation) else {
+            let Some(obstacle) = nemesis.obstacle(isolation, self.archive) else {
                 nemeses.push(nemesis);
                 continue;
             };
@@ -152,7 +155,7 @@ impl RunArguments {
                 !self.nemesis.contains(&name),
                 "the nemesis `{name}` is not available: {obstacle}"
             );
-            if !self.compose {
+            if !self.compose && !nemesis.hits_bucket() {
                 eprintln!("warning: the nemesis `{name}` is left out: {obstacle}");
             }
         }
@@ -160,6 +163,7 @@ impl RunArguments {
             minutes: self.minutes,
             nodes: self.nodes,
             isolation,
+            has_archive: self.archive,
             jobs: self.jobs,
             inputs: self.inputs,
             workloads,

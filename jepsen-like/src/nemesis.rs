@@ -8,7 +8,7 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use ticketrail_tests::cluster::{NodeId, Program, millis, secs};
 use tokio::time::sleep;
 
-use crate::testbed::{Impairment, Isolation, Testbed, faketime_library};
+use crate::testbed::{BucketFault, Impairment, Isolation, Testbed, faketime_library};
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -53,6 +53,12 @@ pub enum Nemesis {
     ReplaceNode,
     /// The cluster starts on the last release, and is upgraded node by node
     Upgrade,
+    /// With --archive: the bucket answers no request, and carries out half of them
+    BucketAway,
+    /// With --archive: each request to the bucket waits for up to four seconds
+    BucketSlow,
+    /// With --archive: a bit flips in all that is read from the bucket
+    BucketDamage,
 }
 
 /// The nodes that a fault hits.
@@ -93,8 +99,10 @@ pub(crate) fn rounds(nemeses: &[Nemesis], rng: &mut StdRng) -> Vec<Vec<Nemesis>>
 impl Nemesis {
     /// Why it cannot be used here, if so.
     #[must_use]
-    pub fn obstacle(self, isolation: Isolation) -> Option<&'static str> {
+    pub fn obstacle(self, isolation: Isolation, has_archive: bool) -> Option<&'static str> {
         match (self, isolation) {
+            _ if self.hits_bucket() && !has_archive => Some("it needs --archive"),
+            (Self::Upgrade, _) if has_archive => Some("the last release has no archive"),
             (Self::Kill | Self::Pause | Self::Vanish, _) => None,
             (_, Isolation::Compose) => Some("--compose supports kill, pause and vanish"),
             (Self::FullDisk, Isolation::Proxies) => Some("it needs root"),
@@ -103,6 +111,15 @@ impl Nemesis {
             }
             _ => None,
         }
+    }
+
+    /// Whether it is a fault of the archive's bucket.
+    #[must_use]
+    pub fn hits_bucket(self) -> bool {
+        matches!(
+            self,
+            Self::BucketAway | Self::BucketSlow | Self::BucketDamage
+        )
     }
 
     fn changes_members(self) -> bool {
@@ -137,7 +154,12 @@ impl Nemesis {
             | Self::OneWay
             | Self::RemoveNode
             | Self::ReplaceNode => 1,
-            Self::Ring | Self::FullQuota | Self::Upgrade => all,
+            Self::Ring
+            | Self::FullQuota
+            | Self::Upgrade
+            | Self::BucketAway
+            | Self::BucketSlow
+            | Self::BucketDamage => all,
             Self::AddNode => 0,
         };
         let nodes = order[..count].to_vec();
@@ -220,6 +242,9 @@ impl Nemesis {
             Self::AddNode => nodes.push(testbed.machines()?.add_node()?),
             Self::RemoveNode => testbed.machines()?.remove_node(nodes[0]).await,
             Self::ReplaceNode => testbed.machines()?.replace_node(nodes[0]).await?,
+            Self::BucketAway => testbed.machines()?.fail_bucket(BucketFault::Away)?,
+            Self::BucketSlow => testbed.machines()?.fail_bucket(BucketFault::Slow)?,
+            Self::BucketDamage => testbed.machines()?.fail_bucket(BucketFault::Damaged)?,
             Self::Upgrade => {
                 for id in nodes {
                     // Each mix of versions gets its share of the load.

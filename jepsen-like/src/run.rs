@@ -46,6 +46,8 @@ pub struct Plan {
     pub nodes: NodeId,
     /// Where the nodes run.
     pub isolation: Isolation,
+    /// Whether the cluster has an archive, and a stream that is replayed from it.
+    pub has_archive: bool,
     /// The traffic.
     pub workloads: Vec<Workload>,
     /// The library of the workloads for Kafka.
@@ -136,8 +138,8 @@ impl Plan {
     /// The arguments that repeat this run.
     #[must_use]
     pub fn command(&self) -> String {
-        fn list<T: ValueEnum + PartialEq>(chosen: &[T]) -> String {
-            match chosen == T::value_variants() {
+        fn list<T: ValueEnum + PartialEq>(chosen: &[T], all: &[T]) -> String {
+            match chosen == all {
                 true => "all".to_owned(),
                 false => chosen.iter().map(name).collect::<Vec<_>>().join(","),
             }
@@ -148,7 +150,11 @@ impl Plan {
             seed,
             ..
         } = self;
-        let (workloads, nemeses) = (list(&self.workloads), list(&self.nemeses));
+        let mut possible = Nemesis::value_variants().to_vec();
+        possible.retain(|it| it.obstacle(self.isolation, self.has_archive).is_none());
+        let workloads = list(&self.workloads, Workload::value_variants());
+        let nemeses = list(&self.nemeses, &possible);
+        let archive = if self.has_archive { " --archive" } else { "" };
         let flag = match self.isolation {
             Isolation::Namespaces => "",
             Isolation::Proxies => " --unprivileged",
@@ -167,7 +173,7 @@ impl Plan {
             false => format!(" --kafka-client {}", name(&self.kafka_client)),
         };
         format!(
-            "run --minutes {minutes}{jobs}{inputs} --nodes {nodes} --workload {workloads}{library} --nemesis {nemeses} --seed {seed}{flag}"
+            "run --minutes {minutes}{jobs}{inputs} --nodes {nodes}{archive} --workload {workloads}{library} --nemesis {nemeses} --seed {seed}{flag}"
         )
     }
 
@@ -203,6 +209,7 @@ impl Plan {
             program,
             self.isolation == Isolation::Namespaces,
             faketime,
+            self.has_archive,
         );
         Ok(Testbed::Machines(Box::new(machines.await?)))
     }

@@ -168,6 +168,15 @@ fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<
             });
             (found, "no replay after a seek")
         }
+        Evidence::Outage => {
+            let mut refused = index
+                .operations
+                .iter()
+                .filter(|it| it.error == "OVERLOADED");
+            let found =
+                refused.any(|it| matches!(&it.action, Action::Read { queue, .. } if queue == name));
+            (found, "no read that the bucket held up")
+        }
         Evidence::Results if messages.clone().any(has_unknown_end) => {
             (false, "a message whose end nobody read")
         }

@@ -207,6 +207,8 @@ pub enum Evidence {
     Trimming,
     /// A group got messages after a seek.
     Replay,
+    /// A read was refused as overloaded, as it is while its messages are in a bucket that fails.
+    Outage,
     /// The end of each confirmed message was read, and many had a result.
     Results,
     /// A message ended as cancelled.

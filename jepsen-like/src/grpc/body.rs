@@ -4,12 +4,16 @@ use ticketrail_checker::history::{CORRUPT, Value};
 
 /// Some bodies are large, so that a run fills log segments and needs snapshots.
 pub(crate) fn encode(value: Value) -> Vec<u8> {
-    let repeats = if value.is_multiple_of(31) {
+    let repeats = if is_large(value) {
         4_000
     } else {
         2 + value % 30
     };
     format!("{value} ").repeat(repeats as usize).into_bytes()
+}
+
+pub(crate) fn is_large(value: Value) -> bool {
+    value.is_multiple_of(31)
 }
 
 pub(crate) fn decode(body: &[u8]) -> Value {

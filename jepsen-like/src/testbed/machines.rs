@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::{env, fs, mem};
 
@@ -9,6 +10,7 @@ use anyhow::{Context as _, Error, Result};
 use ticketrail_tests::cluster::tls::{NODE_NAMES, TestCa, days};
 use ticketrail_tests::cluster::{Cluster, FileSystem, NodeId, Program, SEGMENT_BYTES, ports, secs};
 
+use super::bucket::{Bucket, BucketFault};
 use super::{Exit, Ports, namespaces};
 
 const DISK_BYTES: u64 = 1 << 30;
@@ -37,6 +39,7 @@ pub(crate) struct Machines {
     pub(super) ports: BTreeMap<NodeId, Ports>,
     pub(super) has_quota: bool,
     pub(super) has_ballast: bool,
+    bucket: Option<Bucket>,
     ca: TestCa,
     faketime: Option<PathBuf>,
     full_disks: BTreeSet<NodeId>,
@@ -59,7 +62,13 @@ impl Machines {
         program: Program,
         in_namespaces: bool,
         faketime: Option<PathBuf>,
+        has_archive: bool,
     ) -> Result<Self> {
+        let bucket = match (has_archive, in_namespaces) {
+            (false, _) => None,
+            (true, true) => Some(Bucket::start(namespaces::TESTER).await?),
+            (true, false) => Some(Bucket::start(Ipv4Addr::LOCALHOST).await?),
+        };
         let builder = Cluster::builder()
             .nodes(nodes)
             .program(program)
@@ -81,6 +90,7 @@ impl Machines {
             ports: BTreeMap::new(),
             has_quota: false,
             has_ballast: false,
+            bucket,
             ca,
             faketime,
             full_disks: BTreeSet::new(),
@@ -112,7 +122,17 @@ impl Machines {
             days(-1..365),
         )?;
         self.ports.insert(id, Ports { host, numbers });
-        self.configure(id, CONFIG, |protocol| {
+        let mut config = CONFIG.to_owned();
+        if let Some(bucket) = &self.bucket {
+            let keys = self.cluster.folder().join("bucket-keys");
+            fs::write(
+                &keys,
+                "aws_access_key_id = dummy\naws_secret_access_key = dummy\n",
+            )?;
+            writeln!(config, "archive.endpoint = 'http://{}'", bucket.address)?;
+            writeln!(config, "archive.credentials_file = '{}'", keys.display())?;
+        }
+        self.configure(id, &config, |protocol| {
             !self.runs_release || protocol != NEWER_THAN_RELEASE
         })?;
         let mut tls = self.ca.settings();
@@ -224,7 +244,16 @@ impl Machines {
         Ok(self.cluster.disk(id).leave(0)?)
     }
 
+    pub(crate) fn fail_bucket(&self, fault: BucketFault) -> Result<()> {
+        self.bucket
+            .as_ref()
+            .context("it needs --archive")?
+            .fail(fault);
+        Ok(())
+    }
+
     pub(super) async fn heal(&mut self) -> Result<()> {
+        self.bucket.iter().for_each(Bucket::heal);
         self.heal_network()?;
         for id in mem::take(&mut self.full_disks) {
             self.cluster.disk(id).leave(DISK_BYTES)?;

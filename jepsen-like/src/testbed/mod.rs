@@ -1,5 +1,6 @@
 //! The cluster under test, and the means to hurt it: processes on this machine, or the containers of `deploy/compose.yaml`.
 
+mod bucket;
 mod containers;
 mod damage;
 mod machines;
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Result, bail};
+pub(crate) use bucket::{BucketFault, URL as BUCKET_URL};
 pub(crate) use containers::Containers;
 pub(crate) use machines::{Machines, faketime_library};
 pub(crate) use network::Impairment;

@@ -11,6 +11,9 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space, unshare_unsafe};
 use ticketrail_tests::cluster::NodeId;
 
+/// The tester's address on the bridge.
+pub(super) const TESTER: Ipv4Addr = Ipv4Addr::new(10, 77, 255, 254);
+
 /// Moves this thread, and all that it starts from now on, into new network and mount namespaces.
 ///
 /// # Errors
@@ -20,18 +23,18 @@ pub fn enter() -> Result<()> {
     unsafe { unshare_unsafe(UnshareFlags::NEWNET | UnshareFlags::NEWNS) }
         .context("cannot create namespaces")?;
     // `ip netns` keeps its names in /run/netns. libfaketime leaves files in /dev/shm when its process is killed.
-    shell(
+    shell(&format!(
         "mount --make-rprivate /
          mkdir -p /run/netns
          mount -t tmpfs tmpfs /run/netns
          mount -t tmpfs tmpfs /dev/shm
          ip link set lo up
          ip link add name nodes address 02:00:00:00:00:01 up type bridge
-         ip address add 10.77.255.254/16 dev nodes
+         ip address add {TESTER}/16 dev nodes
          nft list tables
          mkfs.ext4 -V
-         losetup --find",
-    )
+         losetup --find"
+    ))
 }
 
 pub(super) fn host(id: NodeId) -> Ipv4Addr {

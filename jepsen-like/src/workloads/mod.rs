@@ -1,5 +1,6 @@
 //! The clients of a run. Each workload has queues of its own, and a line in [`Workload`].
 
+mod archive;
 mod dead_letters;
 pub(crate) mod exactly_once;
 mod jobs;
@@ -108,6 +109,9 @@ impl Load {
             consumers: JoinSet::new(),
             sources: Vec::new(),
         };
+        if plan.has_archive {
+            archive::start(&mut load, plan.nemeses.iter().any(|it| it.hits_bucket())).await;
+        }
         for workload in &plan.workloads {
             match workload {
                 Workload::Queue => queue::start(&mut load).await,

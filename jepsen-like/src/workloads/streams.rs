@@ -5,7 +5,7 @@ use ticketrail_checker::history::{Action, Evidence, Rules};
 use ticketrail_proto::v1::stream_position::Kind;
 use ticketrail_proto::v1::{
     DeleteGroupRequest, GetGroupRequest, QueueKind, QueueSettings, ReadStreamRequest,
-    SeekGroupRequest, StreamPosition,
+    ReadStreamResponse, SeekGroupRequest, StreamPosition,
 };
 
 use super::Load;
@@ -46,7 +46,7 @@ pub(super) async fn start(load: &mut Load) {
     load.producer(|client| produce(client, STREAM));
     load.producer(|client| produce(client, STREAM));
     load.producer(read);
-    load.producer(replay);
+    load.producer(|client| replay(client, STREAM, 60));
 }
 
 fn group(name: &str) -> Source {
@@ -60,61 +60,77 @@ fn group(name: &str) -> Source {
 async fn read(mut client: Client) {
     let mut next = None;
     while client.pace(200).await {
-        let start = StreamPosition {
-            kind: Some(next.map_or(Kind::Earliest(true), Kind::Offset)),
-        };
-        let request = ReadStreamRequest {
-            stream: STREAM.to_owned(),
-            start: Some(start),
-            ..ReadStreamRequest::default()
-        };
-        let call = rpc!(client, streams.read_stream, request);
-        let page = call.result.clone().unwrap_or_default();
-        let messages = page
-            .messages
-            .iter()
-            .map(|one| delivery(one.message.as_ref(), one.message_id, one.offset));
-        let action = Action::Read {
-            queue: STREAM.to_owned(),
-            from: next.unwrap_or(page.first_offset),
-            first: page.first_offset,
-            end: page.end_offset,
-            messages: messages.collect(),
-        };
-        client.record(&call, action);
-        next = call.result.is_ok().then_some(page.next_offset);
+        let page = read_page(&mut client, STREAM, next, 100).await;
+        next = page.ok().map(|page| page.next_offset);
     }
 }
 
-async fn replay(mut client: Client) {
+/// Makes one attempt to read from an offset, or else from the oldest message.
+pub(super) async fn read_page(
+    client: &mut Client,
+    stream: &str,
+    from: Option<u64>,
+    max: u32,
+) -> Result<ReadStreamResponse, String> {
+    let start = StreamPosition {
+        kind: Some(from.map_or(Kind::Earliest(true), Kind::Offset)),
+    };
+    let request = ReadStreamRequest {
+        stream: stream.to_owned(),
+        start: Some(start),
+        max_messages: Some(max),
+        ..ReadStreamRequest::default()
+    };
+    let call = rpc!(client, streams.read_stream, request);
+    let page = call.result.clone().unwrap_or_default();
+    let messages = page
+        .messages
+        .iter()
+        .map(|one| delivery(one.message.as_ref(), one.message_id, one.offset));
+    let action = Action::Read {
+        queue: stream.to_owned(),
+        from: from.unwrap_or(page.first_offset),
+        first: page.first_offset,
+        end: page.end_offset,
+        messages: messages.collect(),
+    };
+    client.record(&call, action);
+    call.result
+}
+
+/// Groups come and go, and each of their seeks goes back by up to `back` messages.
+pub(super) async fn replay(mut client: Client, queue: &'static str, back: i64) {
     while client.pace(500).await {
-        let source = group(&format!("replay-{}", client.context.unique()));
+        let source = Source {
+            queue,
+            ..group(&format!("replay-{}", client.context.unique()))
+        };
         let request = DeleteGroupRequest {
-            stream: STREAM.to_owned(),
+            stream: source.queue.to_owned(),
             name: source.group.clone(),
             ..DeleteGroupRequest::default()
         };
-        seek_and_consume(&mut client, source).await;
+        seek_and_consume(&mut client, source, back).await;
         rpc!(client, streams.delete_group, request);
     }
 }
 
 /// Ends at the first seek that fails. That seek may take effect at any later time, so nothing more could be checked in its group.
-async fn seek_and_consume(client: &mut Client, mut source: Source) -> Option<()> {
+async fn seek_and_consume(client: &mut Client, mut source: Source, back: i64) -> Option<()> {
     let mut position = client.create_group(&source).await?;
     let get = GetGroupRequest {
-        stream: STREAM.to_owned(),
+        stream: source.queue.to_owned(),
         name: source.group.clone(),
         ..GetGroupRequest::default()
     };
     while source.seeks < 5 && client.pace(200).await {
         let trimmed_before = client.count(&source).await.ok()?.cut;
-        let from = position.saturating_add_signed(client.rng.random_range(-60..20));
+        let from = position.saturating_add_signed(client.rng.random_range(-back..20));
         let to = Some(StreamPosition {
             kind: Some(Kind::Offset(from)),
         });
         let seek = SeekGroupRequest {
-            stream: STREAM.to_owned(),
+            stream: source.queue.to_owned(),
             name: source.group.clone(),
             to,
             ..SeekGroupRequest::default()

@@ -24,6 +24,20 @@ fn a_short_run_breaks_no_promise() {
 }
 
 #[test]
+#[ignore = "takes a minute"]
+fn a_stream_is_replayed_while_its_bucket_fails() {
+    passes(
+        "--minutes 0 --archive --workload queue --nemesis bucket-away,bucket-slow,bucket-damage,power-cut --unprivileged",
+    );
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn a_cluster_with_an_archive_survives_every_nemesis() {
+    passes("--minutes 0 --archive --workload grpc");
+}
+
+#[test]
 #[ignore = "needs Python"]
 fn a_short_run_of_the_other_protocols_breaks_no_promise() {
     passes(

@@ -59,7 +59,7 @@ fn line(start: u64, step: &str) -> Option<String> {
         }
     }
     let action = action(verb, &messages);
-    let mut operation = json!({"client": 1, "node": 1, "start": start, "end": start + 5, "outcome": "ok", "action": action});
+    let mut operation = json!({"client": 1, "node": 1, "start": start, "end": start + 5, "outcome": "ok", "error": "", "action": action});
     for (name, text) in fields {
         let value = text.parse().unwrap_or_else(|_| json!(text));
         assert!(set(&mut operation, name, &value) > 0, "{step}: {name}?");

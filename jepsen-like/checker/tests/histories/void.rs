@@ -69,6 +69,8 @@ fn a_queue_must_show_what_its_workload_is_for() {
     let story = "retains=9; publish 1; declare queue=g stream=q from=1;
         {|receive 1 queue=g}; drained queue=g before=1";
     assert_lacks("replay", "no replay", story);
+    let story = "retains=9; read fail error={NO_LEADER|OVERLOADED}";
+    assert_lacks("outage", "the bucket held up", story);
 }
 
 #[test]
