@@ -260,6 +260,8 @@ pub struct Counts {
     pub found_in_trouble: u64,
     /// What happened to messages between the nodes.
     pub carried: Carried,
+    /// What the archive and its bucket have reached, by name.
+    pub archive: BTreeMap<&'static str, u64>,
     /// Faults, by name.
     pub faults: BTreeMap<String, u64>,
     /// Virtual time of it all, in milliseconds.
@@ -287,10 +289,17 @@ impl Counts {
         }
     }
 
+    pub(crate) fn reach(&mut self, in_archive: &'static str) {
+        *self.archive.entry(in_archive).or_default() += 1;
+    }
+
     /// All of these together.
     pub fn add(&mut self, other: &Self) {
         for (sum, more) in self.numbers().into_iter().zip(other.clone().numbers()) {
             *sum += *more;
+        }
+        for (what, times) in &other.archive {
+            *self.archive.entry(what).or_default() += times;
         }
         for (fault, times) in &other.faults {
             *self.faults.entry(fault.clone()).or_default() += times;

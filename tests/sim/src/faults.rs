@@ -1,8 +1,10 @@
 //! What goes wrong. Each seed draws which kinds of faults it has at all.
 
+use super::bucket::GOOD;
 use super::dice::Dice;
 use super::network::{Way, Weather};
 use super::node::End;
+use super::run::Options;
 use super::world::{Ongoing, Trouble, World};
 
 const SLOW_SYNC_US: u64 = 80_000;
@@ -63,7 +65,25 @@ pub enum Fault {
     LeaderUnreachable,
     /// One machine or two are put back to snapshots of their disks. No seed draws it: see `rollback`.
     DisksGoBack,
+    /// All wall clocks are an hour ahead for a while. No seed draws it, but `WallClock` may hit a majority.
+    ClocksLeap,
+    /// Requests to the bucket fail or hang, and some take effect all the same.
+    BucketFails,
+    /// The bucket answers slowly.
+    BucketSlow,
+    /// Bytes are damaged on their way to the bucket, or from it.
+    BucketDamages,
+    /// The pack of a deposed leader is proposed to its successor.
+    LatePack,
 }
+
+/// Each seed with an archive has these, too.
+const ARCHIVE_FAULTS: [Fault; 4] = [
+    Fault::BucketFails,
+    Fault::BucketSlow,
+    Fault::BucketDamages,
+    Fault::LatePack,
+];
 
 const FAULTS: [Fault; 23] = [
     Fault::LeaderBlinks,
@@ -93,13 +113,16 @@ const FAULTS: [Fault; 23] = [
 
 impl Fault {
     /// The faults of a seed, of these or of all.
-    pub(crate) fn draw(only: &[Self], dice: &mut Dice) -> Vec<Self> {
-        if !only.is_empty() {
-            return only.to_vec();
+    pub(crate) fn draw(options: &Options, dice: &mut Dice) -> Vec<Self> {
+        if !options.only.is_empty() {
+            return options.only.to_vec();
         }
         let mut drawn: Vec<Self> = FAULTS.into_iter().filter(|_| dice.percent(40)).collect();
         if drawn.is_empty() {
             drawn.push(Self::LeaderBlinks);
+        }
+        if options.has_archive {
+            drawn.extend(ARCHIVE_FAULTS);
         }
         drawn
     }
@@ -209,6 +232,12 @@ impl World {
                 self.node(node).wall.jump_to(hour);
                 self.lasts(Trouble::WallClock(node), 500, 8_000);
             }
+            Fault::ClocksLeap => {
+                for node in self.ids() {
+                    self.node(node).wall.jump_to(HOUR_MS);
+                    self.lasts(Trouble::WallClock(node), 500, 1_000);
+                }
+            }
             Fault::Transfer => self.transfer(node),
             Fault::FollowersForget => self.followers_forget().await,
             Fault::Members => self.change_members().await,
@@ -216,6 +245,10 @@ impl World {
             Fault::DiskLost => self.lose_disk().await,
             Fault::SnapshotKills => self.kill_in_snapshots().await,
             Fault::LeaderUnreachable => self.bar_from_leader(node).await,
+            Fault::BucketFails | Fault::BucketSlow | Fault::BucketDamages => {
+                self.disturb_bucket(fault, node);
+            }
+            Fault::LatePack => self.send_late_pack(node),
         }
     }
 
@@ -256,6 +289,19 @@ impl World {
     fn weather(&mut self, weather: Weather) {
         self.network.set_weather(weather);
         self.lasts(Trouble::Weather, 100, 3_000);
+    }
+
+    /// For all nodes, or for this one.
+    fn disturb_bucket(&mut self, fault: Fault, node: u64) {
+        let (mut service, percent) = (GOOD, *self.dice.pick(&[10, 30, 100]));
+        service.node = self.dice.percent(30).then_some(node);
+        match fault {
+            Fault::BucketFails => service.failed_percent = percent,
+            Fault::BucketDamages => service.damaged_percent = percent,
+            _ => service.delay_ms_max = 10 * percent,
+        }
+        self.network.set_bucket_service(service);
+        self.lasts(Trouble::Bucket, 200, 4_000);
     }
 
     /// The ways to a node, from it, or both.

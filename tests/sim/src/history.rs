@@ -20,6 +20,7 @@ use ticketrail_raft::{AppliedEntry, Replaced};
 use ticketrail_storage::StorageError;
 use tokio::time::Instant;
 
+use super::archive::ArchiveRecord;
 use super::clients::{DEAD_ID, WORK_ID, neighbour};
 use super::counts::Counts;
 use super::invariants::{
@@ -74,6 +75,7 @@ struct Record {
     last_fences: BTreeMap<QueueId, Fence>,
     memberships: Memberships,
     payloads: Payloads,
+    archive: ArchiveRecord,
     stream: StreamRecord,
     topic: TopicRecord,
     transfers: TransferRecord,
@@ -104,6 +106,7 @@ impl History {
             last_fences: BTreeMap::new(),
             memberships: Memberships::default(),
             payloads: Payloads::default(),
+            archive: ArchiveRecord::default(),
             stream: StreamRecord::new(),
             topic: TopicRecord::default(),
             transfers: TransferRecord::default(),
@@ -159,9 +162,15 @@ impl History {
         count(&mut self.lock().counts);
     }
 
+    /// Counts something that the archive or its bucket did.
+    pub(crate) fn reached(&self, in_archive: &'static str) {
+        self.lock().counts.reach(in_archive);
+    }
+
     /// A node leads a term: nobody else ever did or will.
     pub(crate) fn leads(&self, node: u64, term: u64) {
         self.note(format_args!("n{node} leads term {term}"));
+        self.lock().archive.leader = node;
         let checked = self.lock().replicas.leads(node, term);
         self.must(checked);
     }
@@ -236,6 +245,11 @@ impl History {
     /// Tells the invariants of the stream something, or asks them.
     pub(crate) fn stream<T>(&self, tell: impl FnOnce(&mut StreamRecord) -> T) -> T {
         tell(&mut self.lock().stream)
+    }
+
+    /// The same for the archive.
+    pub(crate) fn archive<T>(&self, tell: impl FnOnce(&mut ArchiveRecord) -> T) -> T {
+        tell(&mut self.lock().archive)
     }
 
     /// The same for Redis's lists and stream.
@@ -400,7 +414,7 @@ impl History {
         self.must(checked.map_err(|what| format!("n{node} sent a snapshot in which {what}")));
     }
 
-    /// A node must have the bytes of this message, as they were published.
+    /// A node must have the bytes of this message, as they were published, on its disk or in a pack.
     pub(crate) fn check_body(&self, node: &Reachable, id: MessageId, body: BodyRef) {
         let stored = self.bytes_of(id);
         self.check_stored(node, format_args!("message {id}"), body, stored);
@@ -424,10 +438,21 @@ impl History {
         body: BodyRef,
         stored: Option<Bytes>,
     ) {
-        let payload = match node.broker.replica().body(body.position.index) {
+        let (replica, place) = (node.broker.replica(), body.position.place);
+        let packed = |state: &State| {
+            self.archive(|archive| message_at(archive.packed(state, body)?, place, body.item))
+        };
+        // A node that does not know that it lacks bodies never asks the bucket.
+        let is_archived = || {
+            replica.archiver().is_offloaded()
+                && stored.is_some()
+                && replica.with_state(packed) == stored
+        };
+        let payload = match replica.body(body.position.index) {
             Ok(payload) => payload,
             // A disk that was made to fail says nothing about its bytes.
             Err(StorageError::Io { .. } | StorageError::Stopped { .. }) => return,
+            Err(StorageError::NoSuchEntry { .. }) if is_archived() => return,
             Err(error) => {
                 return self.violation(format!("n{} has no body of {what}: {error}", node.id));
             }
@@ -438,7 +463,10 @@ impl History {
         }
         let found = decode_bodies(payload)
             .ok()
-            .and_then(|bodies| message_at(&bodies, body.position.place, body.item));
+            .and_then(|bodies| message_at(&bodies, place, body.item));
+        if found.is_none() && is_archived() {
+            return;
+        }
         if found.is_none() || stored != found {
             let n = node.id;
             self.violation(format!(
@@ -577,6 +605,8 @@ impl Record {
         not_dropped(index, applied.events)?;
         self.counts.see(applied, &mut self.job_terms);
         self.gone(applied.events);
+        self.archive
+            .committed(state, applied, (&self.payloads, &mut self.counts))?;
         self.stream.committed(state, applied, &self.last_fences)?;
         self.granted(applied)?;
         self.topic

@@ -3,8 +3,11 @@
 //! `broker` have for that. The same seed gives the same trace, byte for byte.
 //!
 //! Start reading at [`run`](run::run), then `world`, `faults`, `members` and `snapshots` for what goes wrong, `clients` for
-//! who works meanwhile, [`invariants`] for what must be true, [`planted`] for how we know that it sees; then the seams: `runtime`, `network` and `port`, `node`.
+//! who works meanwhile, [`invariants`] for what must be true, [`planted`] for how we know that it sees; then the seams: `runtime`, `network` and `port`, `bucket`, `node` and `checkpoint`.
 
+mod archive;
+mod bucket;
+mod checkpoint;
 mod clients;
 pub mod counts;
 pub mod dice;
@@ -13,6 +16,7 @@ mod handle;
 pub mod history;
 mod instant;
 pub mod invariants;
+mod late_pack;
 mod members;
 mod names;
 mod network;

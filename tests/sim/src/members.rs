@@ -242,7 +242,7 @@ impl World {
 }
 
 /// Who leads, of several that believe so the newest.
-fn leading(network: &Network) -> Option<Reachable> {
+pub(crate) fn leading(network: &Network) -> Option<Reachable> {
     let leads = network.running().into_iter().filter_map(|node| {
         let now = *node.broker.replica().leadership().borrow();
         now.is_leader.then_some((now.term, node))

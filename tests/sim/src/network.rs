@@ -9,10 +9,11 @@ use std::time::Duration;
 use ticketrail_broker::{Broker, Forward, LinkError, PeerProcess};
 use ticketrail_core::{BootId, NodeId};
 use ticketrail_proto::peer;
-use ticketrail_raft::{PeerRequest, PeerResponse, TransportError};
+use ticketrail_raft::{ArchiveError, Bucket, PeerRequest, PeerResponse, TransportError};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::bucket::{Connection, Service, SimBucket};
 use super::dice::Dice;
 use super::history::History;
 use super::planted::{self, Planted};
@@ -76,6 +77,7 @@ pub(crate) struct Network {
     one_way: Duration,
     planted: Option<Planted>,
     history: Arc<History>,
+    bucket: Option<Arc<SimBucket>>,
     state: Mutex<State>,
 }
 
@@ -151,6 +153,8 @@ impl Network {
         Arc::new(Self {
             planted: options.planted,
             one_way: options.round_trip / 2,
+            bucket: (options.has_archive)
+                .then(|| SimBucket::new(Dice::new(options.seed, 3), history.clone())),
             history,
             state: Mutex::new(State {
                 dice,
@@ -219,6 +223,20 @@ impl Network {
         let is_open = !is_cut(way) && !is_cut((way.1, way.0)) && !self.is_barred(way);
         let is_untried = self.planted == Some(Planted::WayUntried);
         self.node(way.1).filter(|_| is_open || is_untried)
+    }
+
+    pub(crate) fn has_bucket(&self) -> bool {
+        self.bucket.is_some()
+    }
+
+    pub(crate) fn bucket_for(&self, node: u64) -> Result<Arc<dyn Bucket>, ArchiveError> {
+        let none = || ArchiveError::Local("there is no bucket".to_owned());
+        let bucket = self.bucket.clone().ok_or_else(none)?;
+        Ok(Arc::new(Connection { node, bucket }))
+    }
+
+    pub(crate) fn set_bucket_service(&self, service: Service) {
+        self.bucket.iter().for_each(|it| it.set_service(service));
     }
 
     pub(crate) fn heal(&self) {
@@ -396,8 +414,8 @@ impl Network {
 }
 
 /// Whether bytes are gone or others, and not only a disk that fails.
-fn is_damage(message: &str) -> bool {
-    ["DATA_LOSS", "no log entry"]
+pub(crate) fn is_damage(message: &str) -> bool {
+    ["DATA_LOSS", "no log entry", "no such message"]
         .iter()
         .any(|sign| message.contains(sign))
 }

@@ -6,15 +6,13 @@ use std::time::Duration;
 
 use ticketrail_broker::{AdmissionConfig, Broker, BrokerConfig};
 use ticketrail_core::{BootId, DiskId, NodeId, STATE_VERSION};
-use ticketrail_raft::{CheckpointOpener, Past, Replica, ReplicaConfig, Storage};
+use ticketrail_raft::{Past, Replica, ReplicaConfig, Storage};
 use ticketrail_storage::sim::{Fault, OpKind, SimDisk, StopPoint};
-use ticketrail_storage::{
-    CheckpointError, CheckpointStore, Identity, Log, LogConfig, LogWriter, MemoryCheckpoint,
-    identity,
-};
+use ticketrail_storage::{Identity, Log, LogConfig, LogWriter, MemoryCheckpoint, identity};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::checkpoint::{Audit, SimCheckpoint};
 use super::dice::Dice;
 use super::history::History;
 use super::network::{Network, Reachable, Wall};
@@ -259,7 +257,7 @@ impl SimNode {
         let life = Life::new(Dice::new(self.dice.next(), 1), self.clock_ppm);
         let sync_dice = Dice::new(self.dice.next(), 2);
         let boot = BootId(self.dice.next());
-        let (config, storage, writer) = self.open(boot, options)?;
+        let (config, storage, writer) = self.open(boot, history, options)?;
         let port = Arc::new(Port {
             from: id,
             network: network.clone(),
@@ -267,7 +265,7 @@ impl SimNode {
             wall: self.wall.clone(),
             knows,
         });
-        let broker_config = self.broker_config(boot, &life, options);
+        let broker_config = self.broker_config(boot, &life, network, options);
         let (disk, sync_us) = (self.disk.clone(), self.sync_us.clone());
         self.installed = Arc::default();
         self.compared = 0;
@@ -333,14 +331,17 @@ impl SimNode {
         }
     }
 
-    fn broker_config(&self, boot: BootId, life: &Arc<Life>, options: &Options) -> BrokerConfig {
+    fn broker_config(
+        &self,
+        boot: BootId,
+        life: &Arc<Life>,
+        network: &Arc<Network>,
+        options: &Options,
+    ) -> BrokerConfig {
+        let (id, network) = (self.id, network.clone());
         let (wall, of_entropy, of_tasks) = (self.wall.clone(), life.clone(), life.clone());
         BrokerConfig {
-            open_bucket: Arc::new(|_| {
-                Err(ticketrail_raft::ArchiveError::Local(
-                    "there is no bucket".to_owned(),
-                ))
-            }),
+            open_bucket: Arc::new(move |_| network.bucket_for(id)),
             node: NodeId(self.id),
             boot,
             disk: DiskId(self.disk_id),
@@ -366,10 +367,16 @@ impl SimNode {
     fn open(
         &self,
         boot: BootId,
+        history: &Arc<History>,
         options: &Options,
     ) -> Result<(ReplicaConfig, Storage, LogWriter), String> {
         let mut log = LogConfig::new(CLUSTER, self.id);
-        log.segment_bytes = 64 << 10;
+        // Messages leave for the archive in whole segments.
+        log.segment_bytes = if options.has_archive {
+            16 << 10
+        } else {
+            64 << 10
+        };
         log.cache_bytes = 16 << 10;
         // The life's end gives the folder back.
         let owner = Identity {
@@ -388,7 +395,11 @@ impl SimNode {
         config.snapshot_bytes = 32 << 10;
         config.recycle_every = Duration::from_millis(400);
         // So little that nodes which were away take snapshots.
-        config.log_bytes_kept = 48 << 10;
+        config.log_bytes_kept = if options.has_archive {
+            8 << 10
+        } else {
+            48 << 10
+        };
         // So little that bodies are compacted all the time.
         config.dead_bytes_max = 16 << 10;
         // So little that a transfer has many moments to be disturbed at, and a reader that is too slow
@@ -403,9 +414,15 @@ impl SimNode {
             ..self.past.clone()
         };
         config.planted_leader_restore = options.planted == Some(Planted::LeaderRestore);
+        let is_late = options.planted == Some(Planted::FreedBeforeCheckpoint);
+        let checkpoint = SimCheckpoint {
+            durable: self.checkpoint.clone(),
+            audit: (options.has_archive).then(|| Audit::new(self.id, log.clone(), history.clone())),
+            late_rows: is_late.then(Default::default),
+        };
         let storage = Storage {
             log,
-            checkpoint: Box::new(Reopen(self.checkpoint.clone())),
+            checkpoint: Box::new(checkpoint),
             snapshots: Arc::new(self.snapshots.clone()),
         };
         Ok((config, storage, writer))
@@ -599,19 +616,5 @@ async fn watch(id: u64, replica: Replica, history: Arc<History>) {
         if leadership.changed().await.is_err() {
             return;
         }
-    }
-}
-
-/// A checkpoint in memory never fails to open.
-struct Reopen(MemoryCheckpoint);
-
-impl CheckpointOpener for Reopen {
-    fn open(&mut self) -> Result<Box<dyn CheckpointStore>, CheckpointError> {
-        Ok(Box::new(self.0.clone()))
-    }
-
-    fn set_aside(&mut self) -> std::io::Result<String> {
-        self.0.clear().map_err(std::io::Error::other)?;
-        Ok("nowhere".to_owned())
     }
 }

@@ -2,11 +2,14 @@
 //! simulated around the product; the product is as it is.
 
 use prost::Message as _;
+use ticketrail_core::archive::ObjectKey;
 use ticketrail_proto::stored::{decode_commands, encode_commands};
 use ticketrail_proto::{peer, store};
 use ticketrail_raft::{PeerRequest, PeerResponse};
 
-use super::network::Letter;
+use super::archive::pack_name;
+use super::members::leading;
+use super::network::{Letter, Network};
 
 /// Bugs that must be caught.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +32,12 @@ pub enum Planted {
     WayUntried,
     /// A node takes whatever disk it finds for the one that it left.
     OldDisksTrusted,
+    /// A node frees bodies for a pack that only a later checkpoint names.
+    FreedBeforeCheckpoint,
+    /// Retired packs are deleted without a look at the restore points.
+    NamedPackDeleted,
+    /// A deposed leader's pack is accepted, although its successor has begun another upload.
+    LatePackAccepted,
 }
 
 /// The node that leaves something out.
@@ -74,6 +83,25 @@ fn halve(entry: &mut peer::Entry) {
             *payload = stored.encode_to_vec().into();
         }
     }
+}
+
+/// The leader deletes each pack that its state has retired.
+pub(crate) fn delete_retired_packs(network: &Network) -> Option<()> {
+    let leader = leading(network)?;
+    let bucket = network.bucket_for(leader.id).ok()?;
+    let names: Vec<String> = leader.broker.replica().with_state(|state| {
+        let packs = state
+            .retired_from(ObjectKey(0))
+            .filter(|(_, it)| it.pack.is_some());
+        packs.map(|(key, it)| pack_name(it.archive, key)).collect()
+    });
+    drop(leader.life.spawn(async move {
+        for name in names {
+            // After a failure, the next look tries again.
+            let _ = bucket.delete(&name).await;
+        }
+    }));
+    Some(())
 }
 
 /// The answer before the entries are on the disk.

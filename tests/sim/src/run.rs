@@ -17,8 +17,8 @@ use ticketrail_raft::PeerAddress;
 use tokio::task::JoinHandle;
 
 use super::clients::{
-    COPIES, Client, DEAD, Told, WORK, connections, neighbour, orders, plain_settings, redis,
-    reports, streams, topic, transfers,
+    COPIES, Client, DEAD, Told, WORK, archive, connections, neighbour, orders, plain_settings,
+    redis, reports, streams, topic, transfers,
 };
 use super::counts::Counts;
 use super::dice::Dice;
@@ -67,6 +67,8 @@ pub struct Options {
     pub clients: u64,
     /// Whether some more use lists and a stream as Redis's clients do. They make another run of a seed.
     pub has_redis: bool,
+    /// Whether an operator enables an archive. Such a cluster begins with the newest version.
+    pub has_archive: bool,
     /// How long things go wrong, in virtual time.
     pub trouble: Duration,
     /// Whether the trace is kept: it grows by megabytes a minute.
@@ -88,6 +90,7 @@ impl Options {
             nodes: 3,
             clients: 7,
             has_redis: false,
+            has_archive: false,
             trouble: Duration::from_secs(4),
             traced: true,
             only: &[],
@@ -105,6 +108,7 @@ impl Options {
     /// The version of the state machine that the cluster begins with. From that of a release its nodes are upgraded one by one.
     pub(crate) fn first_version(&self) -> u32 {
         match self.seed % 8 {
+            _ if self.has_archive => STATE_VERSION,
             0 | 4 => RELEASE_0_1_0,
             2 | 6 => RELEASE_0_2_0,
             3 | 7 => RELEASE_0_3_0,
@@ -162,29 +166,28 @@ async fn simulate(options: Options) -> Arc<History> {
     let neighbour = tokio::spawn(neighbour::run(world.client(options.clients, &stop)));
     let mut ids = options.clients + 1..;
     let mut next_client = || world.client(ids.next().expect("there is no last one"), &stop);
-    // No planted bug needs these clients, and the search for each takes many seeds.
-    let mut apart = match options.planted {
-        Some(_) => Vec::new(),
-        None => vec![
-            (
-                tokio::spawn(streams::run(&mut next_client)),
-                "the groups of the stream do not catch up",
-            ),
-            (
-                tokio::spawn(orders::run(&mut next_client)),
-                "not all orders get their invoice",
-            ),
-            (
-                tokio::spawn(connections::run(&mut next_client)),
-                "the connections do not end",
-            ),
-        ],
-    };
-    // Runs that look at a few kinds of faults do without these, unless snapshots are among them.
+    let mut apart = Vec::new();
+    // The search for a planted bug takes many seeds, and only those of the archive need any of these clients.
+    if options.planted.is_none() || options.has_archive {
+        let violation = "the groups of the stream do not catch up";
+        apart.push((tokio::spawn(streams::run(&mut next_client)), violation));
+    }
+    // A run that looks at the archive spends its time on streams.
+    let has_work_queues =
+        options.planted.is_none() && (!options.has_archive || options.only.is_empty());
+    if has_work_queues {
+        let violation = "not all orders get their invoice";
+        apart.push((tokio::spawn(orders::run(&mut next_client)), violation));
+        let violation = "the connections do not end";
+        apart.push((tokio::spawn(connections::run(&mut next_client)), violation));
+    }
+    // Runs that look at a few kinds of faults do without these, unless they have snapshots or an archive.
     let has_snapshots = options.only.is_empty() || options.only.contains(&Fault::SnapshotKills);
-    if has_snapshots && options.planted.is_none() {
+    if has_snapshots && has_work_queues {
         let violation = "not all reports end, or a schedule does not catch up";
         apart.push((tokio::spawn(reports::run(&mut next_client)), violation));
+    }
+    if (has_snapshots || options.has_archive) && options.planted.is_none() {
         // Half of the seeds save the time. The odd ones begin with a version that has streams.
         if !options.seed.is_multiple_of(2) {
             let violation = "the groups of the topic do not become stable, or do not catch up";
@@ -199,6 +202,11 @@ async fn simulate(options: Options) -> Arc<History> {
     if options.has_redis {
         let violation = "Redis's lists do not empty, or its group does not catch up";
         apart.push((tokio::spawn(redis::run(&mut next_client)), violation));
+    }
+    if options.has_archive {
+        let violation = "no restore point comes, or the archive is not turned off";
+        let operator = archive::run(next_client(), options.seed % 5 < 2);
+        apart.push((tokio::spawn(operator), violation));
     }
     world.suffer(options.trouble).await;
     stop.store(true, Ordering::Relaxed);
@@ -506,6 +514,13 @@ pub(crate) fn check_bodies(history: &History, node: &Reachable) {
         history.check_body(node, message.message_id, message.body);
     }
     history.check_results(node);
+}
+
+/// Whether a node's disk lacks an entry with live messages.
+pub(crate) fn lacks_entries(node: &Reachable) -> bool {
+    let replica = node.broker.replica();
+    let is_gone = |(_, it): &(_, Peeked)| replica.body(it.body.position.index).is_err();
+    replica.archiver().is_offloaded() && peeked(node, |_| true).iter().any(is_gone)
 }
 
 fn has_parked(node: &Reachable) -> bool {

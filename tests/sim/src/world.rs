@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::bucket::GOOD;
 use super::dice::Dice;
 use super::faults::Fault;
 use super::history::History;
 use super::members::Operation;
 use super::network::{FAIR, Network, Reachable, Way};
 use super::node::{End, SimNode};
-use super::run::{Options, check_bodies};
+use super::planted::{self, Planted};
+use super::run::{Options, check_bodies, lacks_entries};
 
 /// Troubles at a time.
 const ONGOING_MAX: usize = 3;
@@ -42,6 +44,8 @@ pub(crate) enum Trouble {
     Flapping(Vec<Way>),
     /// Messages are late, lost, doubled, out of order.
     Weather,
+    /// Requests to the bucket are slow, fail, or carry damaged bytes.
+    Bucket,
     /// A disk that is slow, stuck, full or fails.
     Disk(u64),
     /// A process that stands still.
@@ -58,12 +62,14 @@ impl World {
     /// Lets things go wrong for so long.
     pub(crate) async fn suffer(&mut self, span: Duration) {
         let until = self.history.now_ms() + span.as_millis() as u64;
-        let drawn = Fault::draw(self.options.only, &mut self.dice);
+        let drawn = Fault::draw(&self.options, &mut self.dice);
         self.history.note(format_args!("faults: {drawn:?}"));
         while self.history.now_ms() < until && !self.history.is_violated() {
             self.pause(20, 500).await;
             self.look().await;
-            if self.ongoing.len() < ONGOING_MAX {
+            // An archive works in steps of seconds, and would hardly take any.
+            let is_spared = self.options.has_archive && self.dice.percent(60);
+            if self.ongoing.len() < ONGOING_MAX && !is_spared {
                 let fault = drawn[self.dice.below(drawn.len() as u64) as usize];
                 self.history.note(format_args!("{fault:?}"));
                 self.begin(fault).await;
@@ -78,6 +84,9 @@ impl World {
         self.flap();
         self.look_at_operation().await;
         self.look_at_installs();
+        if self.options.planted == Some(Planted::NamedPackDeleted) {
+            planted::delete_retired_packs(&self.network);
+        }
         self.restart_the_dead().await;
     }
 
@@ -86,6 +95,9 @@ impl World {
         for node in self.network.running() {
             if self.node(node.id).has_installed() {
                 check_bodies(&self.history, &node);
+                if lacks_entries(&node) {
+                    self.history.reached("snapshots without archived bodies");
+                }
             }
         }
     }
@@ -130,6 +142,7 @@ impl World {
                 ways.iter().for_each(|way| self.network.mend(*way));
             }
             Trouble::Weather => self.network.set_weather(FAIR),
+            Trouble::Bucket => self.network.set_bucket_service(GOOD),
             Trouble::Disk(id) => self.node(*id).calm_disk(),
             Trouble::Paused(id) => {
                 if let Some(running) = self.node(*id).running() {

@@ -1,6 +1,7 @@
 //! Clients: what users of a broker do, over a connection to one node at a time, and what they were
 //! told.
 
+pub(crate) mod archive;
 pub(crate) mod connections;
 mod consumer;
 mod letters;
@@ -33,7 +34,7 @@ use tokio::time::Instant;
 
 use super::dice::Dice;
 use super::history::History;
-use super::network::{Network, Reachable};
+use super::network::{Network, Reachable, is_damage};
 use crate::handle::Handle;
 
 /// The queue that all use; what it gives up goes to [`DEAD`].
@@ -186,6 +187,13 @@ impl Client {
                 match problem.reason() {
                     Reason::NoLeader => self.node = None,
                     Reason::NotYet => self.history.count(|counts| counts.not_yet += 1),
+                    Reason::Overloaded if problem.message().contains("in the archive") => {
+                        self.history.reached("refused reads");
+                    }
+                    Reason::Corrupt if is_damage(problem.message()) => {
+                        let told = format!("n{} refuses c{}: {problem}", node.id, self.id);
+                        self.history.violation(told);
+                    }
                     _ => {}
                 }
                 Told::Refused(problem)

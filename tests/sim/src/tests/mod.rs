@@ -5,6 +5,7 @@
 //! log. Two more seeds begin at `TICKETRAIL_TEST_SEED`.
 #![allow(clippy::unwrap_used)]
 
+mod archive;
 mod rights;
 mod succession;
 
@@ -96,6 +97,8 @@ fn tried_seed(seed: u64) -> Result<Counts, String> {
     let ended = catch_unwind(|| {
         tried(Options {
             has_redis,
+            // These begin with the newest version anyway.
+            has_archive: seed % 8 == 1,
             ..options(seed)
         })
     });
@@ -138,7 +141,12 @@ impl Plan {
 
 #[test]
 fn a_seed_gives_the_same_trace_twice() {
-    let (first, second) = (run_in_time(Options::new(1)), run_in_time(Options::new(1)));
+    let options = Options {
+        has_archive: true,
+        trouble: Duration::from_secs(8),
+        ..Options::new(1)
+    };
+    let (first, second) = (run_in_time(options.clone()), run_in_time(options));
     // First of all: what is broken may differ from run to run, too.
     assert!(
         first.violations.is_empty(),
@@ -153,6 +161,10 @@ fn a_seed_gives_the_same_trace_twice() {
     assert!(
         first.trace.lines().count() > 300,
         "too little happened to compare"
+    );
+    assert!(
+        first.counts.archive.contains_key("new packs"),
+        "void: no pack"
     );
 }
 
@@ -485,12 +497,18 @@ const MANY_SEEDS: u64 = 50;
 /// Whether one of so many seeds shows a planted bug by a violation that says so, where only these
 /// faults happen.
 fn caught(planted: Planted, only: &'static [Fault], seeds: u64, signs: &[&str]) {
+    caught_with(planted, seeds, signs, |seed| Options {
+        only,
+        ..Options::new(seed)
+    });
+}
+
+fn caught_with(planted: Planted, seeds: u64, signs: &[&str], of_seed: impl Fn(u64) -> Options) {
     let found = (1..=seeds).find_map(|seed| {
         let options = Options {
             planted: Some(planted),
-            only,
             traced: false,
-            ..Options::new(seed)
+            ..of_seed(seed)
         };
         let violations = run_in_time(options).violations;
         let shown = violations

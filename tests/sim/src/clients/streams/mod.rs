@@ -64,7 +64,7 @@ impl Client {
     async fn declare_stream(&mut self) {
         let settings = QueueSettings {
             kind: QueueKind::Stream,
-            max_age_ms: Some(self.dice.between(2_000, 8_000)),
+            max_age_ms: Some(self.dice.between(2_000, 8_000) * self.retention_factor()),
             ..QueueSettings::default()
         };
         let declare = |broker: Handle, by| async move {
@@ -144,13 +144,19 @@ impl Client {
         None
     }
 
+    /// With an archive, messages stay for long enough to leave the disks.
+    fn retention_factor(&self) -> u64 {
+        if self.network.has_bucket() { 8 } else { 1 }
+    }
+
     /// An end of the stream, or a time of the last seconds, which may be cut.
     fn some_position(&mut self) -> StartPosition {
         let now = Wall::EPOCH_MS + self.history.now_ms();
+        let last_ms = 2_000 * self.retention_factor();
         match self.dice.below(4) {
             0 => StartPosition::At(StreamPosition::Earliest),
             1 => StartPosition::At(StreamPosition::Latest),
-            _ => StartPosition::Time(WallTime(now - self.dice.below(2_000))),
+            _ => StartPosition::Time(WallTime(now - self.dice.below(last_ms))),
         }
     }
 }

@@ -17,6 +17,7 @@ pub(super) async fn run(mut client: Client) {
         match client.dice.below(20) {
             0..=6 => client.seek().await,
             7..=10 => client.change_retention().await,
+            11 if client.network.has_bucket() && client.dice.percent(80) => {}
             11 => client.purge_stream().await,
             12..=14 => client.send_back().await,
             15..=18 => client.create_idle_group().await,
@@ -42,8 +43,9 @@ impl Client {
     }
 
     async fn change_retention(&mut self) {
+        let factor = self.retention_factor();
         let mut limit = |least, most| {
-            let limit = self.dice.between(least, most);
+            let limit = self.dice.between(least, most) * factor;
             Some(self.dice.percent(50).then_some(limit))
         };
         let changes = QueueChanges {
