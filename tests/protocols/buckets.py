@@ -5,12 +5,14 @@ import json
 import os
 import shutil
 import signal
+import time
 
 import boto3
 import botocore.config
 import botocore.exceptions
 from support import Process, wait_for
 from support.process import HOST
+from support.relay import Relay
 
 SECRET = "not-a-real-secret"
 # Each key with what it may do.
@@ -47,7 +49,8 @@ class SeaweedFS(Process):
         command = ["weed", "server", f"-dir={data}", f"-ip={HOST}", f"-ip.bind={HOST}", "-master.telemetry=false"]
         command += ["-s3", f"-s3.config={identities}", "-s3.port.iceberg=0", "-master.volumeSizeLimitMB=1024"]
         self._weed = self._spawn([*command, "-volume.max=0", *(f"-{k}={v}" for k, v in ports.items())], os.environ)
-        self.endpoint = f"http://{HOST}:{ports['s3.port']}"
+        self.port = ports["s3.port"]
+        self.endpoint = f"http://{HOST}:{self.port}"
         self.env = self.env_of("writer")
         once = botocore.config.Config(retries={"total_max_attempts": 1})
         keys = {"aws_access_key_id": "writer", "aws_secret_access_key": SECRET, "region_name": "us-east-1"}
@@ -69,3 +72,24 @@ class SeaweedFS(Process):
             if not self.s3.list_buckets()["Buckets"]:
                 self.s3.create_bucket(Bucket="archive")
             return self.s3.put_object(Bucket="archive", Key="probe", Body=bytes(8 << 20))
+
+
+class Distance(Relay):
+    """Delays each request to a store, as the way to a cloud does."""
+
+    DELAY_S = 0.05
+
+    def __init__(self, store):
+        self._waiting = set()
+        super().__init__(store.port)
+        self.env = store.env | {"AWS_ENDPOINT_URL": f"http://{HOST}:{self.port}"}
+
+    def _copy(self, link, source, target, _):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 20):
+                if source is link.node:
+                    self._waiting.discard(link)
+                elif link not in self._waiting:
+                    self._waiting.add(link)
+                    time.sleep(self.DELAY_S)
+                target.sendall(data)

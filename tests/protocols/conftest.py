@@ -1,8 +1,11 @@
 """A test that takes `protocol` runs for each protocol. Most talk to a follower of one cluster of three nodes."""
 
+import contextlib
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
+import buckets
 import pytest
 from adapters import PROTOCOLS, Access, Client
 from support import Cluster, Node
@@ -50,3 +53,10 @@ def relayed(protocol: type[Client], node: Node, queue: str, relay: Relay) -> Ite
 def pool() -> Iterator[ThreadPoolExecutor]:
     with ThreadPoolExecutor() as pool:
         yield pool
+
+
+@pytest.fixture
+def seaweed(tmp_path: Path) -> Iterator[buckets.SeaweedFS]:
+    with contextlib.closing(buckets.SeaweedFS(tmp_path / "weed")) as store:
+        store.start()
+        yield store

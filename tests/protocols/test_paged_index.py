@@ -10,27 +10,27 @@ from batches import TIME_MS, Record
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
 from support import objects, wait_for
 
-COUNT = 10_000
+COUNT = 20_000
 # Messages of different sizes do not share a run.
 VALUES = [b"%d" % number + b"." * (number * 7 % 13) for number in range(COUNT)]
-# The runs of `orders` and `events`, the pieces of two partitions, and the keys of `accounts`.
-PAGES_MIN = 1 + 1 + 2 + 2
+# The runs of `orders` and `events`, the pieces of their partitions, and the keys of `accounts`.
+PAGES_MIN = 2 + 8 + 4
 
 
 def fill(cluster, node, client):
     cluster.cli("queue", "create", "orders", "--kind=stream", "--keep=forever", "--partitions=2")
-    cluster.cli("queue", "create", "accounts", "--kind=stream", "--keep=forever")
+    for name in ("events", "accounts"):
+        cluster.cli("queue", "create", name, "--kind=stream", "--keep=forever")
     producer = rdkafka.producer(node, {"batch.num.messages": 1, "linger.ms": 0})
+    records = [Record(value, time_ms=TIME_MS + number) for number, value in enumerate(VALUES)]
     for partition in (0, 1):
-        records = [Record(value, time_ms=TIME_MS + number) for number, value in enumerate(VALUES)]
         rdkafka.produce(producer, "orders", records[partition::2], partition)
-    pipeline = client.pipeline(transaction=False)
-    for value in VALUES:
-        pipeline.xadd("events", {"value": value})
+    # A pipeline of Redis would make few runs.
+    rdkafka.produce(producer, "events", records)
     with cluster.client() as own:
         keyed = [ticketrail.Properties(group_key=f"customer {number % 5}") for number in range(COUNT)]
         own.publish("accounts", *(ticketrail.Message(body=v, properties=p) for v, p in zip(VALUES, keyed, strict=True)))
-    return pipeline.execute()
+    return [entry_id for entry_id, _ in client.xrange("events")]
 
 
 def check_reads(cluster, node, client, ids):
@@ -40,7 +40,7 @@ def check_reads(cluster, node, client, ids):
         (found,) = consumer.offsets_for_times([TopicPartition("orders", 0, TIME_MS + 1_999)])
         assert found.offset == 1_000
     entries = client.xrange("events", ids[1_000], ids[8_999])
-    assert [fields[b"value"] for _, fields in entries] == VALUES[1_000:9_000]
+    assert [fields[b"body"] for _, fields in entries] == VALUES[1_000:9_000]
     with cluster.client() as own:
         assert [message.body for message in own.read_stream("accounts")] == VALUES
 
@@ -79,7 +79,7 @@ def test_pages_serve_readers_groups_new_nodes_and_retention(new_cluster, tmp_pat
 
     assert client.xdel("events", ids[5_000]) == 1
     assert client.xtrim("events", minid=ids[6_000], approximate=False) == 5_999
-    assert [fields[b"value"] for _, fields in client.xrange("events", count=2)] == VALUES[6_000:6_002]
+    assert [fields[b"body"] for _, fields in client.xrange("events", count=2)] == VALUES[6_000:6_002]
     for name in ("orders", "events", "accounts"):
         cluster.cli("queue", "delete", name, "--force")
     wait_for(lambda: node.metric("index_pages") == 0)
@@ -90,7 +90,7 @@ def test_pages_are_in_restore_points_and_backups(new_cluster, tmp_path):
     (node,) = cluster.nodes
     client = connect(node)
     ids = fill(cluster, node, client)
-    cluster.cli("archive", "enable", store.url, "--restore-point-every=1s")
+    cluster.cli("archive", "enable", store.url, "--restore-point-every=1s", "--keep-restore-points=1h")
     wait_for(lambda: node.metric("index_pages") >= PAGES_MIN)
 
     def points():

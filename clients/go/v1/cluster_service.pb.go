@@ -3931,7 +3931,7 @@ type ArchiveFailure struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// `check`, `read`, `upload`, `rewrite`, `delete` or `fetch_back`.
+	// `check`, `read`, `upload`, `rewrite`, `delete`, `fetch_back` or `verify`.
 	Work string `protobuf:"bytes,1,opt,name=work,proto3" json:"work,omitempty"`
 	// When it began to fail.
 	Since *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`

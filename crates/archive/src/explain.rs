@@ -17,7 +17,7 @@ pub(crate) fn explain(error: &Error, doing: &str, name: &str) -> ArchiveError {
     let causes = || std::iter::successors(error.source(), |cause| (*cause).source());
     let why = match (error, code) {
         (_, "NoSuchBucket") => {
-            "the bucket does not exist: create it, or correct the URL".to_owned()
+            "the bucket does not exist: check the URL; create it only for a new archive".to_owned()
         }
         (Error::NotFound { .. }, _) if doing == "read" => {
             return ArchiveError::Missing(name.to_owned());

@@ -49,6 +49,7 @@ pub fn open(url: &str, settings: &StoreSettings) -> Result<Arc<dyn Bucket>, Arch
             let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
             Store::s3(bucket, prefix, settings)
         }
+        None => Err("the URL must be s3://BUCKET/PREFIX or file:///PATH: for a folder, put file:// before its absolute path".to_owned()),
         _ => Err("the URL must be s3://BUCKET/PREFIX or file:///PATH; a store's address is each node's `archive.endpoint`".to_owned()),
     };
     Ok(Arc::new(store.map_err(ArchiveError::Bucket)?))

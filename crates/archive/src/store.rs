@@ -1,6 +1,9 @@
 //! [`Bucket`] on `object_store`.
 
+use std::fs::{DirBuilder, File};
+use std::io::ErrorKind;
 use std::ops::Range;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +27,9 @@ use crate::transport::Transport;
 const FOLDER_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Bounds the threads that hang with it, since the node's disk needs the same pool.
 static FOLDER_THREADS: Semaphore = Semaphore::const_new(24);
+
+const WRITE: &str = "write";
+const NOT_OPENED: &str = "cannot be opened: check its permissions";
 
 pub(crate) enum Store {
     S3 {
@@ -92,7 +98,11 @@ impl Store {
                 )
                 .await
             }
-            Self::Folder(folder) => in_folder(folder.clone(), Path::from(name), work).await?,
+            Self::Folder(folder) => {
+                let own_folder = name.split_once('/').filter(|_| doing == WRITE);
+                let own_folder = own_folder.map(|(own, _)| folder.join(own));
+                in_folder(folder.clone(), own_folder, Path::from(name), work).await?
+            }
         };
         done.map_err(|error| explain(&error, doing, name))
     }
@@ -101,6 +111,7 @@ impl Store {
 /// The folder is looked up each time, and never created: that would hide that a share is not mounted.
 async fn in_folder<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
     folder: PathBuf,
+    own_folder: Option<PathBuf>,
     path: Path,
     work: impl FnOnce(Arc<dyn ObjectStore>, Path) -> F + Send + 'static,
 ) -> Result<T, ArchiveError> {
@@ -110,28 +121,44 @@ async fn in_folder<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         // The task keeps the permit even if the caller gives up.
         let task = tokio::spawn(async move {
             let _thread = thread;
-            let open = move || {
-                LocalFileSystem::new_with_prefix(&folder)
-                    .ok()
-                    .filter(|_| folder.is_dir())
-            };
-            let store = spawn_blocking(open).await.ok()??;
-            Some(
-                work(
-                    Arc::new(store.with_fsync(true).with_automatic_cleanup(true)),
-                    path,
-                )
-                .await,
-            )
+            let store = spawn_blocking(move || open_folder(&folder, own_folder)).await;
+            let store = store.unwrap_or(Err(NOT_OPENED))?;
+            Ok(work(Arc::new(store), path).await)
         });
-        task.await.ok().flatten()
+        task.await.unwrap_or(Err(NOT_OPENED))
     };
     let why = match timeout(FOLDER_WAIT_MAX, done).await {
-        Ok(Some(done)) => return Ok(done),
-        Ok(None) => "does not exist, or may not be entered: create it, or mount the share",
+        Ok(Ok(done)) => return Ok(done),
+        Ok(Err(why)) => why,
         Err(_) => "does not answer",
     };
     Err(ArchiveError::Bucket(format!("the folder {shown} {why}")))
+}
+
+/// Also creates `own_folder`, that of a cluster, since the library would let everybody read it. Blocks.
+fn open_folder(
+    folder: &std::path::Path,
+    own_folder: Option<PathBuf>,
+) -> Result<LocalFileSystem, &'static str> {
+    let mode = match folder.metadata() {
+        Ok(found) if found.is_dir() => found.permissions().mode(),
+        Ok(_) => return Err("is a file: name a directory"),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return Err(
+                "does not exist: check the URL, or mount the share; create it only for a new archive",
+            );
+        }
+        Err(_) => return Err(NOT_OPENED),
+    };
+    // If a group may write to the folder, the nodes may be different users of it.
+    let mode = if mode & 0o020 == 0 { 0o700 } else { 0o770 };
+    // If it cannot be created, the write says why.
+    if own_folder.is_some_and(|own| DirBuilder::new().mode(mode).create(own).is_ok()) {
+        let synced = File::open(folder).and_then(|it| it.sync_all());
+        synced.map_err(|_| "cannot be synced")?;
+    }
+    let store = LocalFileSystem::new_with_prefix(folder).map_err(|_| NOT_OPENED)?;
+    Ok(store.with_fsync(true).with_automatic_cleanup(true))
 }
 
 impl Bucket for Store {
@@ -140,7 +167,7 @@ impl Bucket for Store {
         name: &'a str,
         pieces: Vec<Bytes>,
     ) -> BoxFuture<'a, Result<(), ArchiveError>> {
-        Box::pin(self.run("write", name, |store, path| async move {
+        Box::pin(self.run(WRITE, name, |store, path| async move {
             store
                 .put(&path, PutPayload::from_iter(pieces))
                 .await

@@ -25,17 +25,20 @@ pub enum ArchiveWork {
     Delete,
     /// Each node fetches what it lacks, while the archive is being disabled.
     FetchBack,
+    /// A node reads every object, when an operator asks for that.
+    Verify,
 }
 
 impl ArchiveWork {
     /// All kinds.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Check,
         Self::Read,
         Self::Upload,
         Self::Rewrite,
         Self::Delete,
         Self::FetchBack,
+        Self::Verify,
     ];
 
     /// Its name in metrics and in the status.
@@ -48,6 +51,7 @@ impl ArchiveWork {
             Self::Rewrite => "rewrite",
             Self::Delete => "delete",
             Self::FetchBack => "fetch_back",
+            Self::Verify => "verify",
         }
     }
 }
@@ -120,7 +124,7 @@ impl BucketAccess {
             tracing::warn!(
                 work = work.word(),
                 error = why,
-                "work on the archive has failed; it is tried again"
+                "work on the archive has failed"
             );
         }
         let since = before.map_or(now, |it| it.since);

@@ -93,6 +93,7 @@ pub use access::signing_key::SigningKey;
 pub use access::source::Source;
 pub use access::token::{TokenHash, has_token_prefix, secret_id};
 pub use access::{Caller, Resource, is_same_secret};
+pub use bodies::ARCHIVE_KEY;
 pub use broker::backup::Export;
 pub use broker::consuming::Received;
 pub use broker::figures::BrokerFigures;

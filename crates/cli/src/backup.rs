@@ -192,9 +192,19 @@ fn origin_of(begun: &BackupBegun) -> (Identity, LogPosition) {
 }
 
 async fn verify(show: Show, folder: PathBuf) -> Result {
+    if folder.to_str().is_some_and(backup::is_url) || archive_in(&folder).is_some() {
+        return Err(Failure::Usage(
+            "this is an archive: check it with `ticketrail archive verify` on its cluster, or rehearse with `ticketrail restore --detach`".to_owned(),
+        ));
+    }
     let contents = checked(folder.clone()).await?;
     let sentence = format!("`{}` is whole: {}", folder.display(), in_words(&contents));
     Ok(show.done(&sentence, &as_json(&contents))?)
+}
+
+/// The URL of the archive in a folder that has no backup.
+fn archive_in(folder: &Path) -> Option<String> {
+    restore_point::url_of(folder).filter(|_| !folder.join("manifest").exists())
 }
 
 async fn checked(folder: PathBuf) -> Result<BackupContents> {
@@ -211,6 +221,12 @@ pub(crate) async fn restore(show: Show, args: Restore) -> Result {
     let (from, keep) = (args.from, args.keep_expired);
     let shown = format!("`{}`", from.display());
     let url = from.to_str().filter(|text| backup::is_url(text));
+    if let Some(url) = archive_in(&from) {
+        let from = show::quoted(&url);
+        return Err(Failure::Usage(format!(
+            "{shown} is an archive: use `--from {from}`"
+        )));
+    }
     let (done, of_archive) = match url {
         Some(url) => {
             let point =

@@ -1,6 +1,7 @@
 //! `ticketrail restore --from URL`: chooses a restore point of an archive, and shows the progress of its download.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +18,20 @@ use tokio::task::{JoinError, spawn_blocking};
 
 pub(crate) const PROGRESS: &str =
     "{spinner} {bar:30} {bytes} of about {total_bytes}   {bytes_per_sec}";
+
+/// The URL of the archive that a path is, or is a cluster's folder of.
+pub(crate) fn url_of(path: &Path) -> Option<String> {
+    let path = path.canonicalize().ok()?;
+    let is_of_a_cluster = |it: &Path| it.join("owner").is_file() && it.join("points").is_dir();
+    let mut inside = path.read_dir().ok()?.flatten();
+    let archive = match is_of_a_cluster(&path) {
+        true => path.parent()?,
+        false => inside
+            .any(|it| is_of_a_cluster(&it.path()))
+            .then_some(&path)?,
+    };
+    Some(format!("file://{}", archive.display()))
+}
 
 /// The newest restore point that is not after `at`. If several clusters have theirs below the URL, `folder` must name one.
 pub(crate) async fn choose(

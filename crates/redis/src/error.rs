@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::fmt::Display;
 
+use ticketrail_broker::ARCHIVE_KEY;
 use ticketrail_proto::error::{Problem, Reason};
 
 use crate::limits::QUOTED_BYTES_MAX;
@@ -132,6 +133,10 @@ impl From<Problem> for Error {
         };
         match word(reason) {
             None => error,
+            // After `LOADING` or `TRYAGAIN`, clients repeat the whole pipeline with its writes.
+            Some(_) if problem.metadata(ARCHIVE_KEY).is_some() => {
+                Self::new("IOERR", problem.message_with_commands(), reason)
+            }
             Some("WRONGTYPE") => Self {
                 text: Self::WRONG_TYPE.text,
                 ..error

@@ -150,9 +150,12 @@ impl Model {
                 continue;
             };
             let most = source.deliveries_allowed().min(c.count as usize);
+            if self.is_unfetched(c, id, first) {
+                return Err(invalid("fetched"));
+            }
             let messages = match &c.to {
                 Some(to) => vec![self.pop_into(position, id, first, to)?],
-                None => (0..most).map_while(|_| self.pop_one(id, c.end)).collect(),
+                None => (0..most).map_while(|_| self.pop_one(c, id)).collect(),
             };
             return Ok(Outcome::Popped { queue, messages });
         }
@@ -160,8 +163,18 @@ impl Model {
         Ok(Outcome::Popped { queue, messages })
     }
 
-    fn pop_one(&mut self, id: QueueId, end: End) -> Option<Located> {
-        let offset = self.queues[&id].next_to_pop(end)?;
+    fn is_unfetched(&self, c: &Pop, id: QueueId, offset: Offset) -> bool {
+        let queue = &self.queues[&id];
+        let message = queue.message(offset).expect("it is next").located();
+        let packed_end = self.archive.row.as_ref().map_or(0, |row| row.packed_end);
+        queue.tally.dead_lettered_in + queue.tally.redriven_in > 0
+            && (message.body).is_some_and(|it| it.position.index < packed_end)
+            && (c.fetched.as_ref()).is_some_and(|ids| !ids.contains(&message.id))
+    }
+
+    fn pop_one(&mut self, c: &Pop, id: QueueId) -> Option<Located> {
+        let offset = self.queues[&id].next_to_pop(c.end);
+        let offset = offset.filter(|it| !self.is_unfetched(c, id, *it))?;
         self.record_exits(id, &[offset], Exit::Acknowledged(None));
         let queue = self.queue_mut(id);
         queue.use_delivery();

@@ -9,13 +9,16 @@ use futures::FutureExt as _;
 use prost::Message as _;
 use ticketrail_core::archive::{ArchiveId, ArchiveMode, ArchiveRow, ObjectKey, PackRow};
 use ticketrail_core::command::{ArchiveStep, SetPack};
-use ticketrail_core::{BodyRef, Command, LiveRun, Outcome, QueueId, State, SurveyCursor};
+use ticketrail_core::{
+    BodyRef, Command, LiveRun, Outcome, Page, PageRef, PageSource, QueueId, State, SurveyCursor,
+};
 use ticketrail_proto::store;
-use ticketrail_proto::stored::{Bodies, Items, decode_bodies, has_items};
+use ticketrail_proto::stored::{Bodies, Items, decode_bodies, decode_page, has_items};
 use ticketrail_raft::{AppliedEntry, Directory, Objects, PointName};
 
 use super::bucket::Stored;
 use super::counts::Counts;
+use super::history::History;
 use super::invariants::{ObjectNames, Payloads, Violation};
 
 /// The invariants of the archive.
@@ -31,6 +34,8 @@ pub(crate) struct ArchiveRecord {
     packs: BTreeMap<String, Pack>,
     /// The packs that the state names from a log index on.
     packs_from: BTreeMap<u64, Vec<String>>,
+    /// The entries that have made a page of a stream's index.
+    pages: BTreeMap<u64, Bytes>,
 }
 
 struct Pack {
@@ -53,6 +58,10 @@ impl ArchiveRecord {
             if let Command::ChangeArchive(change) = command {
                 has_changed = true;
                 counts.reach(kind_of(&change.step, outcome, packed_end));
+            }
+            if let (Command::PageIndex(_), Outcome::Done) = (command, outcome) {
+                self.pages.insert(applied.index, applied.payload.clone());
+                counts.reach("pages");
             }
         }
         if !has_changed {
@@ -157,6 +166,17 @@ impl ArchiveRecord {
         };
         let read = read.now_or_never().expect("the objects answer at once");
         read.map_err(|error| error.to_string())
+    }
+}
+
+/// For the states of checkpoints.
+impl PageSource for History {
+    fn read(&self, page: &PageRef) -> Arc<Page> {
+        let payload = self.archive(|it| it.pages[&page.index].clone());
+        let bodies = decode_bodies(payload).expect("it was committed");
+        let body = bodies.get(page.place, 0).expect("it has the page");
+        let contents = decode_page(body.message).expect("it is a page");
+        Arc::new(Page::new(contents, page).expect("it is that page"))
     }
 }
 

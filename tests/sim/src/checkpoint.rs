@@ -100,9 +100,10 @@ impl Audit {
             return Ok(());
         }
         // A start takes the state from a peer's snapshot if the log has gone on from one.
-        let Some(state) = state_of(checkpoint).filter(|it| it.applied_index() >= purged) else {
+        let Some(mut state) = state_of(checkpoint).filter(|it| it.applied_index() >= purged) else {
             return Ok(());
         };
+        state.read_pages_from(&(self.history.clone() as _));
         let mut entries = BTreeMap::new();
         for (queue, body) in live_bodies(&state, 0..purged + 1) {
             let index = body.position.index;

@@ -342,6 +342,7 @@ impl SimNode {
         let (wall, of_entropy, of_tasks) = (self.wall.clone(), life.clone(), life.clone());
         BrokerConfig {
             open_bucket: Arc::new(move |_| network.bucket_for(id)),
+            page_items: 8,
             node: NodeId(self.id),
             boot,
             disk: DiskId(self.disk_id),

@@ -1,8 +1,9 @@
 //! The archive, in a folder: streams leave the disks and are read back, and a cluster is restored from the bucket alone.
 
+mod disabling;
+
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tempfile::TempDir;
@@ -13,7 +14,7 @@ use ticketrail_tests::cluster::members::Entrance;
 use ticketrail_tests::cluster::producer::{item, publish};
 use ticketrail_tests::cluster::program::profile_folder;
 use ticketrail_tests::cluster::streams::offset;
-use ticketrail_tests::cluster::{Cluster, FileSystem, NodeId, Producer, secs, until};
+use ticketrail_tests::cluster::{Cluster, NodeId, Producer, secs, until};
 
 const KEEP_LITTLE: &str = "[snapshots]\nevery_bytes = 1048576\nlog_bytes_kept = 1048576\n";
 const BODY_BYTES: usize = 2_000;
@@ -467,74 +468,4 @@ async fn mistakes_are_named_and_nothing_that_is_needed_is_deleted() {
         site.packs(&folder).is_empty().then_some(()).ok_or(())
     })
     .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "it needs root, and is for release nodes"]
-async fn long_form_a_stream_is_several_times_as_large_as_the_disks() {
-    const DISK_BYTES: u64 = 512 << 20;
-    const LARGE_BYTES: usize = 64 << 10;
-    let count = crate::number("TICKETRAIL_ARCHIVE_MIB", 3_072) * 16;
-    let large = |number: usize| Bytes::from(number.to_be_bytes().repeat(LARGE_BYTES / 8));
-    let cluster = Cluster::builder()
-        .small_disks(DISK_BYTES, FileSystem::Ext4)
-        .config("[storage]\ndead_bytes_max = 67108864\n[limits]\ndisk_free_bytes_min = 134217728\n")
-        .start()
-        .await;
-    let bucket = TempDir::new_in(profile_folder()).unwrap();
-    let mut site = Site { cluster, bucket };
-    site.cluster.has_newest_version().await;
-    site.cluster
-        .ok(&["archive", "enable", &site.url(), "--keep-local=64MiB"])
-        .await;
-    site.cluster.queue("events").stream().create().await;
-    site.cluster.queue("jobs").create().await;
-    let (mut producer, began) = (
-        Producer::open(&site.cluster, "filler").await,
-        Instant::now(),
-    );
-    let (nodes, mut slowest) = ([site.cluster.on(1)], Duration::ZERO);
-    for first in (0..count).step_by(16) {
-        let mut items = Vec::from_iter((first..first + 16).map(|it| item("events", large(it))));
-        // Jobs that stay make compaction leave parts of entries.
-        items.extend((first % 512 == 0).then(|| item("jobs", content("jobs", first))));
-        let batch = producer.batch(items);
-        let sent = Instant::now();
-        publish(&nodes, &batch).await;
-        slowest = slowest.max(sent.elapsed());
-    }
-    println!(
-        "published in {:?}; the slowest batch took {slowest:?}",
-        began.elapsed()
-    );
-
-    site.cluster.prepare_node(4, Entrance::Join);
-    site.cluster.spawn(4);
-    site.cluster.voters_are(&[1, 2, 3, 4]).await;
-    let fetched = bytes_in(&site.cluster.data_dir(4));
-    println!("the new node has {} MiB", fetched >> 20);
-    assert!(fetched < DISK_BYTES * 6 / 10);
-    for id in [2, 4] {
-        let (mut number, began) = (0, Instant::now());
-        let check = |one: PeekedMessage| {
-            assert!(
-                one.message.unwrap().body == large(number),
-                "message {number}"
-            );
-            number += 1;
-        };
-        site.cluster.read_stream(id, "events", check).await;
-        assert_eq!(number, count);
-        let downloaded = site.status(id).await.bytes_read >> 20;
-        println!(
-            "node {id} has read it in {:?}, and downloaded {downloaded} MiB",
-            began.elapsed()
-        );
-    }
-    site.hide_bucket();
-    let jobs = site.cluster.peek_all("jobs").await.into_iter();
-    assert!(
-        jobs.map(|it| it.message.unwrap().body)
-            .eq((0..count).step_by(512).map(|it| content("jobs", it)))
-    );
 }

@@ -16,7 +16,6 @@
 //! | `TICKETRAIL_SEARCH_MESSAGES`, `TICKETRAIL_SEARCH_ROUNDS` | `1000000`, `21` (`--ignored`; release) | | the messages that `search::long_form` reads from the disk |
 //! | `TICKETRAIL_STREAM_MIB` | `72` | `3072` (release) | the stream beside which a node joins in `streams::joining` |
 //! | `TICKETRAIL_KEPT_MESSAGES` | `1000000` (`--ignored`; release) | | the messages whose memory `streams::figures` measures |
-//! | `TICKETRAIL_ARCHIVE_MIB` | `3072` (`--ignored`; release) | | the stream that `archive::long_form` keeps on disks of 512 MiB |
 //! | `TICKETRAIL_BACKUP_MIB` | `48` | `2048` (release) | bytes of the larger backup of `backup` |
 //! | `TICKETRAIL_REDRIVE_MESSAGES` | `20000` | `100000` (release) | dead letters of `redrive` |
 //! | `TICKETRAIL_DELAYED_MESSAGES` | `5000` | `1000000` (release; prints memory and CPU) | messages that wait for their time in `times` |

@@ -808,7 +808,7 @@ pub struct ArchiveStatus {
 /// Work on the archive that keeps failing.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ArchiveFailure {
-    /// `check`, `read`, `upload`, `rewrite`, `delete` or `fetch_back`.
+    /// `check`, `read`, `upload`, `rewrite`, `delete`, `fetch_back` or `verify`.
     #[prost(string, tag = "1")]
     pub work: ::prost::alloc::string::String,
     /// When it began to fail.

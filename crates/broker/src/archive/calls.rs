@@ -71,6 +71,10 @@ impl AuthorizedBroker {
         }
         let (archive, url) = (self.broker().archive(), request.url.trim_end_matches('/'));
         let Some(row) = archive.row() else {
+            if url.is_empty() {
+                let message = "this cluster has no archive yet: give its URL, s3://BUCKET/PREFIX or file:///PATH";
+                return Err(Problem::new(Reason::InvalidField, message));
+            }
             let (id, settings) = (
                 ArchiveId((archive.entropy)() as u64 | 1),
                 settings(request, defaults(url))?,
@@ -176,7 +180,8 @@ async fn prepare(
             && !objects.points(other).await.map_err(here)?.is_empty()
         {
             let message = format!(
-                "cluster {cluster_id:032x} has its archive at `{url}`, in the folder `{:016x}`: choose another prefix",
+                "cluster {cluster_id:032x} has its archive at `{url}`, in the folder `{:016x}`: choose another prefix, or delete that folder if that \
+                 cluster is gone, and no restored one still needs it",
                 other.0
             );
             return Err(Problem::new(Reason::ArchiveNotReady, message));

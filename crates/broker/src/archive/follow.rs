@@ -23,8 +23,12 @@ pub(crate) async fn follow(archive: Archive) {
         sleep(LOOK_EVERY).await;
         let Some(row) = archive.row() else {
             access.forget(|_, _| true);
+            let archiver = archive.log.replica.archiver();
             // After a failure, the next look tries again.
-            let _ = archive.log.replica.archiver().forget_ended_archives().await;
+            let _ = archiver.forget_ended_archives().await;
+            if !archiver.is_offloaded() {
+                archive.log.hub.wait_for_archive().await;
+            }
             continue;
         };
         if rest.is_some_and(|(mode_index, until)| {

@@ -28,7 +28,7 @@ use crate::bucket::{ArchiveWork, BucketAccess};
 use crate::log::Log;
 use crate::runtime::Entropy;
 
-/// How often the state is looked at.
+/// How often the state is looked at, while there is an archive.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The longest pause after a failure. It begins at [`LOOK_EVERY`], and doubles.
 const PAUSE_MAX: Duration = Duration::from_secs(15);
@@ -89,8 +89,9 @@ impl Archive {
                 Some(row) if row.mode == ArchiveMode::On => row,
                 other => {
                     self.access.forget(|work, _| is_leaders(work));
-                    if let Some(row) = other {
-                        self.end_if_complete(&row).await;
+                    match other {
+                        Some(row) => self.end_if_complete(&row).await,
+                        None => self.log.hub.wait_for_archive().await,
                     }
                     sleep(LOOK_EVERY).await;
                     continue;
@@ -126,7 +127,7 @@ impl Archive {
 }
 
 /// Returns when the replica stops.
-pub(crate) async fn work(archive: Archive) {
+pub(crate) async fn work(archive: Archive, page_items: usize) {
     let mut leadership = archive.log.leadership.clone();
     while leadership.wait_for(|it| it.is_leader).await.is_ok() {
         let deposed = async { drop(leadership.wait_for(|it| !it.is_leader).await) };
@@ -134,7 +135,7 @@ pub(crate) async fn work(archive: Archive) {
             biased;
             () = deposed => {}
             () = archive.lead() => {}
-            () = archive.page_indexes() => {}
+            () = archive.page_indexes(page_items) => {}
         }
         archive.access.forget(|work, _| is_leaders(work));
     }

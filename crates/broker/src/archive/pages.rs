@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use ticketrail_core::command::PageIndex;
-use ticketrail_core::limits::PAGE_ITEMS;
 use ticketrail_core::{Command, PageContents, PageCursor};
 use ticketrail_proto::stored::{decode_page, encode_page};
 use tokio::task::yield_now;
@@ -19,12 +18,13 @@ const REST_PER_STEP: Duration = Duration::from_millis(1);
 
 impl Archive {
     /// Never returns.
-    pub(super) async fn page_indexes(&self) {
+    pub(super) async fn page_indexes(&self, items: usize) {
         loop {
+            self.log.hub.wait_for_archive().await;
             let (mut at, mut rest) = (PageCursor::default(), Duration::ZERO);
             while let Some(step) = self.log.replica.with_state(|state| {
                 state.archive()?;
-                state.find_page(at, PAGE_ITEMS, state.packed_end())
+                state.find_page(at, items, state.packed_end())
             }) {
                 at = step.next;
                 match step.found {

@@ -19,9 +19,14 @@ impl Broker {
     /// `None` without an archive. It asks neither the bucket nor another node.
     #[must_use]
     pub fn archive_status(&self) -> Option<v1::ArchiveStatus> {
-        let mut status = self
-            .replica()
-            .with_state(|state| Some(of_state(state, state.archive()?)))?;
+        let mut status = self.replica().with_state(|state| {
+            let mut status = of_state(state, state.archive()?);
+            // The state counts whole buckets, and the first may have only entries that are uploaded.
+            if !self.log().hub.has_bodies_from(state.packed_end()) {
+                status.waiting_bytes = 0;
+            }
+            Some(status)
+        })?;
         let access = self.bucket();
         status.failures = Vec::from_iter(lock(&access.failing).iter().map(|(work, failing)| {
             v1::ArchiveFailure {

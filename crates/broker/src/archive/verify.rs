@@ -9,7 +9,10 @@ use tokio::time::{Instant, timeout_at};
 
 use super::Archive;
 use crate::broker::AuthorizedBroker;
-use crate::bucket::problem_of;
+use crate::bucket::{ArchiveWork, problem_of};
+
+/// Ends the page tokens of a run that has found a fault.
+const FAULTY: &str = " faulty";
 
 /// The next object to check.
 #[derive(Clone, Copy)]
@@ -62,7 +65,8 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<v1::VerifyArchiveResponse, Problem> {
         self.caller().require_admin().await?;
-        let next = Next::parse(&request.page_token);
+        let mut is_faulty = request.page_token.ends_with(FAULTY);
+        let next = Next::parse(request.page_token.trim_end_matches(FAULTY));
         let next =
             next.ok_or_else(|| Problem::invalid_field("page_token", "that of the last answer"))?;
         if request.repair && !self.log().leadership.borrow().is_leader {
@@ -80,8 +84,19 @@ impl AuthorizedBroker {
             ))
         });
         let checked = checked.map_err(|error| problem_of(&error))?;
+        if let Some(fault) = checked.fault.as_ref().filter(|it| !it.is_repaired) {
+            is_faulty = true;
+            let why = ArchiveError::Local(format!(
+                "the object `{}` is missing or damaged; this shows until `ticketrail archive verify` finds nothing",
+                fault.object
+            ));
+            let _ = archive.access.note::<()>(ArchiveWork::Verify, Err(why));
+        } else if checked.next.is_none() && !is_faulty {
+            let _ = archive.access.note(ArchiveWork::Verify, Ok(()));
+        }
+        let token = |next: Next| next.token() + if is_faulty { FAULTY } else { "" };
         Ok(v1::VerifyArchiveResponse {
-            next_page_token: checked.next.map(Next::token).unwrap_or_default(),
+            next_page_token: checked.next.map(token).unwrap_or_default(),
             bytes: checked.bytes,
             fault: checked.fault,
         })

@@ -36,6 +36,8 @@ use crate::runtime::Enclose;
 pub(crate) const DELIVERED_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The cache size for browsing a queue. The cache is separate, so that browsing does not evict what is being delivered.
 pub(crate) const BROWSED_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The key in the metadata of an `OVERLOADED` that is only about archived messages.
+pub const ARCHIVE_KEY: &str = "archive";
 /// The retry delay for a client whose read from the disk timed out.
 const LATE_RETRY_AFTER: Duration = Duration::from_secs(1);
 
@@ -345,6 +347,13 @@ impl Entry {
         })
     }
 
+    /// The encoded message, which must be in this entry.
+    pub(crate) fn message(&self, body: BodyRef) -> Result<Bytes, NotRead> {
+        let stored = self.messages.get(body.position.place, body.item);
+        let missing = || NotRead::unreadable(body.position.index, "no such message in the entry");
+        stored.map(|it| it.message.clone()).ok_or_else(missing)
+    }
+
     /// Marks an entry that is in a pack.
     fn of_archive(self) -> Self {
         Self {
@@ -434,7 +443,8 @@ impl NotRead {
                 // The cause may name the bucket, which only administrators see.
                 tracing::debug!(error = why, "archived messages cannot be read");
                 let message = "these messages are in the archive, which this node cannot read now; try again, and see `ticketrail archive status`";
-                Problem::new(Reason::Overloaded, message).retry_after(LATE_RETRY_AFTER)
+                let problem = Problem::new(Reason::Overloaded, message).with(ARCHIVE_KEY, "unavailable");
+                problem.retry_after(LATE_RETRY_AFTER)
             }
         }
     }

@@ -88,6 +88,16 @@ impl Broker {
         &self.parts.deliverer.bodies
     }
 
+    pub(crate) fn deliverer(&self) -> &Arc<Deliverer> {
+        &self.parts.deliverer
+    }
+
+    /// Whether the cluster has an archive, as far as this node knows.
+    #[must_use]
+    pub fn has_archive(&self) -> bool {
+        self.log().hub.has_archive()
+    }
+
     pub(crate) fn bucket(&self) -> &Arc<BucketAccess> {
         &self.parts.bucket
     }

@@ -8,7 +8,9 @@ use futures::FutureExt;
 use futures::future::OptionFuture;
 use ticketrail_core::command::Receive;
 use ticketrail_core::view::QueueView;
-use ticketrail_core::{Command, Grant, Outcome, Position, QueueId, Right};
+use ticketrail_core::{
+    Command, Grant, MessageState, Offset, Outcome, Peeked, Position, QueueId, Right,
+};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -19,6 +21,7 @@ use super::requests::ReceiveRequest;
 use super::unseen::{GIVE_BACK_MAX, Unseen};
 use super::workers::guards::CallGuard;
 use crate::access::Caller;
+use crate::bodies::NotRead;
 use crate::hub::queue_signal::QueueSignal;
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::{stopped, unexpected};
@@ -115,7 +118,11 @@ impl Deliverer {
                 }
                 // A repeated attempt keeps its first answer while the state remembers it, even if those leases have ended and other
                 // messages are ready.
-                if !deliveries.is_empty() || Instant::now() >= until || self.was_answered(request) {
+                let is_repeated = deliveries.is_empty() && self.was_answered(request);
+                if is_repeated {
+                    Box::pin(self.check_archive(request, deadline)).await?;
+                }
+                if !deliveries.is_empty() || Instant::now() >= until || is_repeated {
                     return Ok((Some(position), deliveries));
                 }
                 // Back off if a zero-lease call got nothing although messages seem ready, or its retries would flood the log.
@@ -205,6 +212,29 @@ impl Deliverer {
             let queue = state.queue(namespace, &request.queue);
             queue.is_some_and(|view| state.remembers_attempt(view.id, &request.attempt))
         })
+    }
+
+    /// Fails if the archive cannot give the next ready message. An attempt that failed for that reason has released its leases, and its
+    /// empty answer would say that nothing is ready.
+    async fn check_archive(
+        &self,
+        request: &ReceiveRequest,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let next = self.log.replica.with_state(|state| {
+            let queue = state.queue(namespace_or_default(&request.namespace), &request.queue)?;
+            state
+                .peek(queue.id, Some(MessageState::Ready), Offset(0), 1)
+                .pop()
+        });
+        if let Some(Peeked { body, .. }) = next
+            && self.bodies.may_be_archived(body.position.index)
+            && let Err(why @ NotRead::Unavailable(_)) =
+                self.bodies.read_stored(body, 1, half_way(deadline)).await
+        {
+            return Err(why.into_problem());
+        }
+        Ok(())
     }
 
     /// Reads the queue's status from the local state. `None` if the queue or group does not exist, or is a stream (only its groups deliver).

@@ -68,6 +68,10 @@ pub(crate) struct Hub {
     next_deadline: AtomicU64,
     knows_requests: AtomicBool,
     moved: Notify,
+    has_archive: AtomicBool,
+    archive_changed: Notify,
+    /// No applied entry after this index has messages. It is `u64::MAX` until the first one is applied.
+    last_with_bodies: AtomicU64,
     /// The earliest occurrence of any schedule, and the signal that it or the term has changed.
     next_occurrence: AtomicU64,
     schedules_moved: Notify,
@@ -122,6 +126,9 @@ impl Hub {
             next_deadline: AtomicU64::new(NO_DEADLINE),
             knows_requests: AtomicBool::new(false),
             moved: Notify::new(),
+            has_archive: AtomicBool::new(false),
+            archive_changed: Notify::new(),
+            last_with_bodies: AtomicU64::new(u64::MAX),
             next_occurrence: AtomicU64::new(NO_DEADLINE),
             schedules_moved: Notify::new(),
             statuses_received_at: AtomicU64::new(0),
@@ -271,6 +278,10 @@ impl AppliedSink for Hub {
             .applied(&applied.entry.commands, state.lease_now(), now);
         self.traffic
             .applied(applied.events, applied.payload.len(), now);
+        if !applied.bodies.is_empty() || self.last_with_bodies.load(Ordering::Acquire) == u64::MAX {
+            self.last_with_bodies
+                .store(applied.index, Ordering::Release);
+        }
         if self.delivers_from(&applied) {
             self.recent.keep_applied(&mut applied);
         }
@@ -288,6 +299,8 @@ impl AppliedSink for Hub {
     }
 
     fn replaced(&self, state: &State, replaced: Replaced) {
+        self.last_with_bodies
+            .store(replaced.index, Ordering::Release);
         self.resync_sessions(state, replaced.index);
         for signal in lock(&self.polls).values() {
             signal.notify_waiters();

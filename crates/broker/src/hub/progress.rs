@@ -59,6 +59,24 @@ impl Hub {
         self.schedules_moved.notified().await;
     }
 
+    /// Whether the cluster has an archive after the last applied entry.
+    pub(crate) fn has_archive(&self) -> bool {
+        self.has_archive.load(Ordering::Acquire)
+    }
+
+    /// Resolves once the cluster has an archive.
+    pub(crate) async fn wait_for_archive(&self) {
+        let changed = self.archive_changed.notified();
+        if !self.has_archive() {
+            changed.await;
+        }
+    }
+
+    /// Whether the entry `index`, or a later one, may have messages.
+    pub(crate) fn has_bodies_from(&self, index: u64) -> bool {
+        self.last_with_bodies.load(Ordering::Acquire) >= index
+    }
+
     /// The time since the last entry was applied, which is how far [`Self::lease_now`] is behind.
     pub(crate) fn since_applied(&self) -> Duration {
         let applied_at = Duration::from_millis(self.applied_at.load(Ordering::Acquire));
@@ -78,6 +96,10 @@ impl Hub {
         let other_requests = self.knows_requests.swap(knows, Ordering::AcqRel) != knows;
         if new_deadline || new_term || other_requests {
             self.moved.notify_one();
+        }
+        let has_archive = state.archive().is_some();
+        if self.has_archive.swap(has_archive, Ordering::AcqRel) != has_archive {
+            self.archive_changed.notify_waiters();
         }
         let first = state.schedules_by_time().next();
         let first = first.map_or(NO_DEADLINE, |(due, _)| due.0);

@@ -108,7 +108,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::EndLeases(EndLeases { namespace: _, queue, holder }) => of_name(queue).and(ENDING_LEASES).and(each(holder, kinds::holder)),
 
         Command::Push(Push { queue: _, end, create: _, only_if_filled: _, publish }) => OVER_REDIS.and(each(*end, kinds::end)).and(of_publish(publish)),
-        Command::Pop(Pop { namespace: _, queues: _, end, count: _, to }) => kinds::end(*end).and(each(to, |PopTarget { queue: _, end, create: _ }| kinds::end(*end))),
+        Command::Pop(Pop { namespace: _, queues: _, end, count: _, to, fetched }) => kinds::end(*end).and(since(ARCHIVE, "an archive").when(fetched.is_some())).and(each(to, |PopTarget { queue: _, end, create: _ }| kinds::end(*end))),
         Command::Together(Together { namespace: _, count: _ }) => since(REFUSED_TOGETHER, "refusing commands together"),
         Command::TrimStream(TrimStream { namespace: _, stream: _, keep, limit: _ }) => kinds::keep(*keep),
         Command::AsConsumer(AsConsumer { namespace: _, stream: _, group: _, consumer: _, action }) => kinds::consumer_action(action),

@@ -1,8 +1,8 @@
 //! Turns the outcomes of an operation's commands into its answer. Also logs what is not routine.
 
-use ticketrail_core::command::{AsConsumer, ConsumerAction};
+use ticketrail_core::command::{AsConsumer, ConsumerAction, Pop};
 use ticketrail_core::{Command, Outcome, Rejection, split_group};
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::StoredCommand;
 use tokio::time::Instant;
 
@@ -10,9 +10,13 @@ use super::found::FoundMessages;
 use super::remainder::removed;
 use super::transcript::Step;
 use super::types::{Action, Answer, GroupAction, Operation};
+use crate::bodies::ARCHIVE_KEY;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::removal_log::RemovalLog;
 use crate::log::submit::{log_act, unexpected};
+
+/// The value of [`ARCHIVE_KEY`] for a pop that has met another archived message than it had fetched, and so has taken nothing.
+pub(super) const UNEXPECTED: &str = "unexpected";
 
 /// An operation whose entry is applied.
 #[derive(Clone, Copy)]
@@ -96,6 +100,10 @@ impl AuthorizedBroker {
                 return Ok(Answer::Count(0));
             }
             Action::Pop { .. } if has_no_namespace => return Ok(self.nothing_popped(operation)),
+            Action::Pop { .. } if rejection == Pop::NOT_FETCHED => {
+                let message = "these messages are in the archive, and were not read before the pop; try again";
+                return Err(Problem::new(Reason::Overloaded, message).with(ARCHIVE_KEY, UNEXPECTED));
+            }
             _ => {}
         }
         if (is_missing || matches!(rejection, Rejection::GroupNotFound { .. }))

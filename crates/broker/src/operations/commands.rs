@@ -223,6 +223,7 @@ fn command(namespace: &str, operation: &Operation) -> Option<Command> {
                 end,
                 create: false,
             }),
+            fetched: None,
         }),
         &Action::TrimList { start, stop } => Command::TrimList(TrimList {
             namespace,

@@ -9,11 +9,15 @@ use ticketrail_proto::stored::StoredCommand;
 use tokio::time::Instant;
 
 use super::adapt::Plan;
-use super::answers::Applied;
+use super::answers::{Applied, UNEXPECTED};
+use super::fetched::{Fetched, NotFetched};
+use super::handover::Take;
 use super::load::Load;
+use super::prefetch::Prefetch;
 use super::reads::Reader;
 use super::transcript::{Noted, Step, Transcript};
 use super::types::{Action, Answer, GroupAction, Operation, Terms};
+use crate::bodies::{ARCHIVE_KEY, NotRead};
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::batch::MessageLimits;
 use crate::input::names::Namespace;
@@ -22,6 +26,9 @@ use crate::log::route::Urgency;
 use crate::log::submit::log_act;
 
 type Answers = Vec<Result<Answer, Problem>>;
+
+/// How often pops are tried again that have met other archived messages than they had fetched.
+const POP_RETRIES_MAX: usize = 8;
 
 /// The protocol knows the configured size of a batch. The log has a bound of its own.
 const ANY_BYTES: MessageLimits = MessageLimits {
@@ -70,9 +77,16 @@ impl AuthorizedBroker {
                 .iter()
                 .map(|it| self.begin_report(namespace, it, terms.is_tentative));
             let reports = Vec::from_iter(reports);
-            let mut answers = self
-                .perform_uncounted(&terms, namespace, operations, deadline)
-                .await;
+            let mut answers = match self.log().hub.has_archive() {
+                true => {
+                    Box::pin(self.perform_with_archive(&terms, namespace, operations, deadline))
+                        .await
+                }
+                false => {
+                    self.perform_uncounted(&terms, namespace, operations, None, deadline)
+                        .await
+                }
+            };
             // Nothing is tried again in parts after an error of the whole call.
             let is_final = !terms.is_tentative || answers.is_err();
             for (nth, report) in reports.into_iter().enumerate() {
@@ -85,11 +99,62 @@ impl AuthorizedBroker {
         })
     }
 
+    async fn perform_with_archive(
+        &self,
+        terms: &Terms<'_>,
+        namespace: &str,
+        operations: Vec<Operation>,
+        deadline: Instant,
+    ) -> Result<Answers, Problem> {
+        let perform = |operations: Vec<Operation>| async move {
+            let takes = Vec::from_iter(operations.iter().map(Take::of));
+            let mut prefetch = Prefetch::new(self.broker().delivered(), deadline);
+            let mut answers = self
+                .perform_uncounted(terms, namespace, operations, Some(&mut prefetch), deadline)
+                .await?;
+            self.hand_over(
+                namespace,
+                terms,
+                (&takes, &mut answers),
+                prefetch.fetched,
+                deadline,
+            )
+            .await;
+            Ok::<_, Problem>(answers)
+        };
+        // Only pops at the end of a call can be repeated without changing its order.
+        let may_repeat =
+            |it: &&Operation| !terms.is_atomic && matches!(it.action, Action::Pop { .. });
+        let pops = operations.iter().rev().take_while(may_repeat).count();
+        let pops = operations[operations.len() - pops..].to_vec();
+        let mut answers = perform(operations).await?;
+        for _ in 0..POP_RETRIES_MAX {
+            let errors = answers
+                .iter()
+                .rev()
+                .take(pops.len())
+                .map_while(|it| it.as_ref().err());
+            let count = errors
+                .take_while(|it| it.metadata(ARCHIVE_KEY) == Some(UNEXPECTED))
+                .count();
+            if count == 0 {
+                break;
+            }
+            answers.truncate(answers.len() - count);
+            match perform(pops[pops.len() - count..].to_vec()).await {
+                Ok(again) => answers.extend(again),
+                Err(problem) => answers.extend((0..count).map(|_| Err(problem.clone()))),
+            }
+        }
+        Ok(answers)
+    }
+
     async fn perform_uncounted(
         &self,
         terms: &Terms<'_>,
         namespace: &str,
         operations: Vec<Operation>,
+        mut prefetch: Option<&mut Prefetch<'_>>,
         deadline: Instant,
     ) -> Result<Answers, Problem> {
         let mut load = Load::default();
@@ -103,12 +168,15 @@ impl AuthorizedBroker {
         if is_fresh {
             self.log().read_barrier(deadline).await?;
         }
-        let (plan, refusals) = self.plan(namespace, operations).await;
+        let (plan, refusals) = self
+            .plan(namespace, operations, prefetch.as_deref_mut())
+            .await;
         if terms.is_atomic && !plan.commands.is_empty() {
             if let Some(refusal) = refusals.iter().flatten().next() {
                 return Err(refusal.clone());
             }
-            self.try_reads(&plan, deadline).await?;
+            let fetched = prefetch.map(|it| &mut it.fetched);
+            self.try_reads(&plan, fetched, deadline).await?;
         }
         let answers = match self.without_writing(&plan, is_fresh, deadline).await? {
             Some(answers) => answers,
@@ -162,10 +230,15 @@ impl AuthorizedBroker {
         &self,
         namespace: &'a str,
         operations: Vec<Operation>,
+        mut prefetch: Option<&mut Prefetch<'_>>,
     ) -> (Plan<'a>, Vec<Option<Problem>>) {
         let (mut steps, mut commands, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
         for mut operation in operations {
-            let checked = self.commands_of(namespace, &operation).await;
+            let mut checked = self.commands_of(namespace, &operation).await;
+            if let (Some(prefetch), Ok([only])) = (&mut prefetch, checked.as_deref_mut()) {
+                let prepared = Box::pin(prefetch.prepare(&mut only.command)).await;
+                checked = prepared.map_err(NotRead::into_problem).and(checked);
+            }
             if let Action::ExpireNow = operation.action {
                 operation.action = Action::Delete;
             }
@@ -190,9 +263,14 @@ impl AuthorizedBroker {
         )
     }
 
-    /// Fails if a read is too long, or stands in for a creation that the caller may not make. Reads are not in the log, so its commands could
-    /// not be refused with them.
-    async fn try_reads(&self, plan: &Plan<'_>, deadline: Instant) -> Result<(), Problem> {
+    /// Fails if a read is too long, cannot get its archived messages, or stands in for a creation that the caller may not make. Reads are not
+    /// in the log, so its commands could not be refused with them.
+    async fn try_reads(
+        &self,
+        plan: &Plan<'_>,
+        mut fetched: Option<&mut Fetched>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
         let may_be_refused = |operation: &&Operation| {
             matches!(
                 operation.action,
@@ -213,7 +291,15 @@ impl AuthorizedBroker {
         self.log().read_barrier(deadline).await?;
         let mut reader = Reader::new(self, plan.namespace);
         let read = |state: &State| Vec::from_iter(reads.iter().map(|it| reader.read(state, it)));
-        for (operation, answer) in reads.iter().zip(self.replica().with_state(read)) {
+        for (operation, mut answer) in reads.iter().zip(self.replica().with_state(read)) {
+            if let (Some(fetched), Ok(Answer::Messages(messages))) = (&mut fetched, &mut answer) {
+                // A list's elements are nearly always on the disk, so a long one need not be in memory.
+                let is_list = matches!(operation.action, Action::ReadList { .. });
+                match Box::pin(messages.fetch(fetched, self.offloaded_end())).await {
+                    Err((_, NotFetched::NoRoom)) if is_list => {}
+                    done => done.map_err(|(_, why)| why.into_problem())?,
+                }
+            }
             if let Err(problem) = self.explain(plan.namespace, operation, answer)
                 && let Reason::InvalidField | Reason::NotAllowed | Reason::NotLoggedIn =
                     problem.reason()
@@ -280,9 +366,6 @@ impl AuthorizedBroker {
         }
         if Lane::of_all(&plan.commands) == Lane::Publish {
             self.admission().check_publish()?;
-        }
-        if self.replica().archiver().is_offloaded() {
-            Box::pin(self.prefetch(&plan, deadline)).await?;
         }
         let whole = self
             .replica()

@@ -202,7 +202,8 @@ impl<'a> Assembly<'a> {
         let batch = entry.messages.batch(body.position.place);
         let (_, mut batch) = batch.ok_or_else(|| missing(index))?;
         let count = parts.iter().map(|it| it.run.count).sum();
-        if !run.is_intact {
+        // A batch that is stored thinned may have lost wanted records since the plan.
+        if !run.is_intact || batch.is_thinned() {
             batch = self.thin(batch, parts, count, index).await?;
         }
         if batch.bytes().len() > room {

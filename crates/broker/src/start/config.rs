@@ -32,6 +32,8 @@ pub struct BrokerConfig {
     pub signing_key: Option<SigningKey>,
     /// Opens the bucket of an archive.
     pub open_bucket: OpenBucket,
+    /// The size of the pages of streams' indexes. Normally [`ticketrail_core::limits::PAGE_ITEMS`]; the simulator makes smaller ones.
+    pub page_items: usize,
     /// The limits of admission control.
     pub admission: AdmissionConfig,
     /// This node's wall clock.

@@ -167,7 +167,10 @@ impl Broker {
             "watch over the archive",
             archive::follow(archive.clone()).boxed(),
         );
-        spawn("work on the archive", archive::work(archive).boxed());
+        spawn(
+            "work on the archive",
+            archive::work(archive, config.page_items).boxed(),
+        );
         let looks = health::watch(Arc::clone(&cluster));
         spawn("watch over health", looks.boxed());
         let tries = health::probe_leader(Arc::clone(&cluster), link);

@@ -157,6 +157,7 @@ impl Node {
                     "there is no bucket".to_owned(),
                 ))
             }),
+            page_items: ticketrail_core::limits::PAGE_ITEMS,
             node: NODE,
             boot: BOOT,
             disk: DiskId(1),

@@ -17,6 +17,13 @@ use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
+    /// The message of a work queue that a [`Pop`] at this end would take first.
+    #[must_use]
+    pub fn next_to_pop(&self, queue: QueueId, end: End) -> Option<Located> {
+        let queue = self.queues.get(&queue).filter(|it| it.is_work_queue())?;
+        queue.next_to_pop(end, &self.context)
+    }
+
     pub(super) fn pop(&mut self, command: &Pop) -> Answer {
         let queues = 1..=POP_QUEUES_MAX;
         check(
@@ -51,7 +58,7 @@ impl State {
     }
 
     fn pop_from(&mut self, id: QueueId, command: &Pop) -> Result<Vec<Located>, Rejection> {
-        let mut messages = Vec::new();
+        let (mut messages, packed_end) = (Vec::new(), self.packed_end());
         let Some((queue, context)) = self.change(id) else {
             return Ok(messages);
         };
@@ -63,6 +70,16 @@ impl State {
         while (messages.len() as u64) < count
             && let Some(message) = queue.next_to_pop(command.end, context)
         {
+            if let (Some(fetched), Some(body)) = (&command.fetched, message.body)
+                && queue.counters.has_moved_in()
+                && body.position.index < packed_end
+                && fetched.binary_search(&message.id).is_err()
+            {
+                return match messages.is_empty() {
+                    true => Err(Pop::NOT_FETCHED),
+                    false => Ok(messages),
+                };
+            }
             if let Some(to) = &command.to {
                 self.move_to(&command.namespace, id, message, to)?;
                 return Ok(alloc::vec![message]);

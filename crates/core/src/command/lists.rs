@@ -33,7 +33,9 @@ use alloc::vec::Vec;
 use core::ops::Range;
 
 use crate::command::Publish;
+use crate::data::id::MessageId;
 use crate::data::labels::Labels;
+use crate::data::outcome::Rejection;
 use crate::data::places::{End, TimedOffset, places_among};
 
 /// Stores messages in one list, work queue or stream, which it may create. Answer: `Pushed`. In order:
@@ -78,6 +80,10 @@ pub struct Push {
 /// `QueueFull` if [`super::RemoveMessages`] would find it full. The message then moves as in `RemoveMessages`, even if the target is its own
 /// queue. That is never full. A move spends the rate as a pop does. A rejected move leaves only the uses behind,
 /// and no new list.
+///
+/// A message that was moved to a work queue may be only in the archive. So with `fetched`, a queue that [has ever got
+/// one](crate::Counters::has_moved_in) stops before the first message that is not named there, and whose body is before
+/// [`crate::State::packed_end`]. If it has given none by then, the pop is [`Pop::NOT_FETCHED`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pop {
     /// The namespace of all queues.
@@ -90,6 +96,16 @@ pub struct Pop {
     pub count: u32,
     /// Where the message goes; `None` if the caller takes it.
     pub to: Option<PopTarget>,
+    /// The packed messages whose bodies the caller has, ascending; `None` if it can read all. From version 5 on.
+    pub fetched: Option<Vec<MessageId>>,
+}
+
+impl Pop {
+    /// The rejection of a pop whose caller may be unable to read the first message.
+    pub const NOT_FETCHED: Rejection = Rejection::InvalidField {
+        field: "fetched",
+        must: "name the next message",
+    };
 }
 
 /// Where a [`Pop`] moves its message.

@@ -38,6 +38,7 @@ pub(super) fn pop(queues: &[&str], end: End, count: u32, to: Option<(&str, End)>
             end,
             create: true,
         }),
+        fetched: None,
     })
 }
 

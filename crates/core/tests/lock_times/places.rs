@@ -18,6 +18,7 @@ fn a_long_list() {
             end,
             count: MOST as u32,
             to: None,
+            fetched: None,
         })
     };
     for (what, end) in [

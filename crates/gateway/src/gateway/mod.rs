@@ -139,9 +139,9 @@ impl Gateway {
             .with_state(|state| state.applied_index())
     }
 
-    /// Whether this node may have to read messages from the archive.
-    pub fn is_offloaded(&self) -> bool {
-        self.broker.replica().archiver().is_offloaded()
+    /// Whether the cluster has an archive.
+    pub fn has_archive(&self) -> bool {
+        self.broker.has_archive()
     }
 
     /// This node's admission control, which has the budgets of calls.

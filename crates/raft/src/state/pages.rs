@@ -77,3 +77,22 @@ pub(crate) fn page_in(payload: Bytes, page: &PageRef) -> Result<Page, String> {
     let contents = decode_page(body.message).map_err(|error| error.to_string())?;
     Page::new(contents, page).ok_or_else(|| "its checksum is wrong".to_owned())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+    use std::sync::mpsc::channel;
+
+    use super::*;
+
+    #[test]
+    fn a_page_that_cannot_be_read_is_reported_and_gives_no_answer() {
+        for entry in [Err("the disk fails".to_owned()), Ok(Bytes::new())] {
+            let (lost, losses) = channel();
+            let cache = PageCache::new(move |_| entry.clone(), move || lost.send(()).unwrap());
+            let read = catch_unwind(AssertUnwindSafe(|| cache.read(&PageRef::default())));
+            assert!(read.is_err());
+            assert_eq!(losses.try_iter().count(), 1);
+        }
+    }
+}

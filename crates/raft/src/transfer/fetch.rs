@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use ticketrail_core::NodeId;
+use ticketrail_core::archive::{ArchiveId, ArchiveMode, ArchiveRow};
 use ticketrail_proto::peer::{self, read_snapshot_request::Place, read_snapshot_response};
 use ticketrail_storage::log::BodyWriter;
 use ticketrail_storage::{Log, StorageError};
@@ -172,12 +173,12 @@ impl Fetcher {
                 // What this node has dropped for an earlier archive is nowhere but on its peers.
                 let has_lost = offloaded.has_other_than(archive.map(|it| it.id));
                 let own = own_bodies::check(&state, &log, last_kept.filter(|_| !has_lost));
-                let packed = archive.map(|it| (it.id, it.packed_end));
-                Ok::<_, io::Error>((checked, own, space::freed_by(&state, &log), packed))
+                let archive = state.last_archive().cloned();
+                Ok::<_, io::Error>((checked, own, space::freed_by(&state, &log), archive))
             }
         });
         let checked = self.keeping_open::<R, _>(opened, checked).await??;
-        let (checked, own, freed_bytes, packed) =
+        let (checked, own, freed_bytes, archive) =
             checked.map_err(|error| opened.broken(error.to_string()))?;
         let last = checked.meta().last_log_id.map(codec::id_to_peer);
         let last_index = match last {
@@ -187,7 +188,15 @@ impl Fetcher {
             _ => return Err(opened.broken("it does not end where it should".to_owned())),
         };
         let is_usable = self.is_usable::<R>(opened, own, &mut throttle).await?;
+        let has_state = last_kept.is_some();
         let last_kept = last_kept.filter(|kept| is_usable && *kept < last_index);
+        let left_to = match archive {
+            Some(it) => {
+                self.left_to::<R>(it, opened.from, last_kept, has_state)
+                    .await?
+            }
+            None => None,
+        };
         let need = Need::of(&opened.snapshot, last_kept, freed_bytes);
         let bodies = self
             .fetch_bodies::<R>(opened, last_index, last_kept, need, &mut throttle)
@@ -195,10 +204,7 @@ impl Fetcher {
         let (log, snapshot_files) = (self.log.clone(), self.snapshot_files.clone());
         let log_and_file = move || {
             log.raise_format(checked.version())?;
-            // The peer has left out what the archive has of streams.
-            if let Some((archive, _)) =
-                packed.filter(|(_, end)| last_kept.map_or(0, |kept| kept + 1) < *end)
-            {
+            if let Some(archive) = left_to {
                 snapshot_files.offloaded.mark(archive)?;
             }
             bodies.finish_for_snapshot(last_index)?;
@@ -206,6 +212,39 @@ impl Fetcher {
             Ok::<_, FetchError>(stored)
         };
         R::blocking(log_and_file).await?
+    }
+
+    /// The archive that this node will need after the transfer. A peer leaves out what that has of streams, unless it has reported itself
+    /// complete while the archive is being disabled.
+    async fn left_to<R: Runtime>(
+        &self,
+        archive: ArchiveRow,
+        from: NodeId,
+        last_kept: Option<u64>,
+        has_state: bool,
+    ) -> Result<Option<ArchiveId>, FetchError> {
+        let is_complete = |node| archive.complete_nodes.contains(&node);
+        // The parts of an earlier transfer may lack what this one would bring.
+        let outdated = match is_complete(from) {
+            true => u64::MAX,
+            false => archive.mode_index,
+        };
+        let log = self.log.clone();
+        R::blocking(move || log.discard_snapshot_parts(outdated)).await??;
+        if is_complete(from) || last_kept.map_or(0, |kept| kept + 1) >= archive.packed_end {
+            return Ok(None);
+        }
+        // A node's report cannot be taken back, and may still be on its way to the log.
+        let may_have_reported = has_state || is_complete(self.peer_header.node_id);
+        if archive.mode == ArchiveMode::Disabling
+            && may_have_reported
+            && !self.snapshot_files.offloaded.is_marked()
+        {
+            return Err(FetchError::NotInstalled(format!(
+                "the archive is being disabled, and node {from} has not fetched its messages yet"
+            )));
+        }
+        Ok(Some(archive.id))
     }
 
     async fn fetch_file<R: Runtime>(

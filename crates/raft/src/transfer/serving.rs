@@ -34,6 +34,7 @@ pub(super) const TOO_NEW: &str = "SNAPSHOT_TOO_NEW";
 
 /// The snapshots that peers are reading from this node.
 pub(crate) struct Serving {
+    node: NodeId,
     log: Log,
     now: Clock,
     exports: Arc<Exports>,
@@ -110,6 +111,7 @@ impl Serving {
         config: &ReplicaConfig,
     ) -> Self {
         Self {
+            node: config.node_id,
             log,
             now,
             exports,
@@ -241,7 +243,9 @@ impl Serving {
             let message = format!("this node is at entry {index}, not at {last_index_min} yet");
             return Err(refused(BEHIND, message));
         }
-        Source::open(export, true, self.log.clone()).map_err(|error| refused(BROKEN, error))
+        let archive = export.bodies.archive.as_ref();
+        let is_local = archive.is_none_or(|it| !it.complete_nodes.contains(&self.node));
+        Source::open(export, is_local, self.log.clone()).map_err(|error| refused(BROKEN, error))
     }
 
     /// Whether a read has just met damage. Peers fetch from the leader, so none gets a snapshot until another node leads.

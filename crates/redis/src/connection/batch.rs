@@ -170,7 +170,7 @@ impl Connection {
         let (limits, pushes) = (self.link.gateway.limits, operations.iter().any(pushes));
         // While the node refuses pushes, pops must not be refused with them.
         let is_apart = pushes != self.batch.pushes && self.link.is_blocked();
-        // A read may wait for the archive, and fail with it. Writes and acks must not.
+        // Writes and acks must not wait for the archive with a read. Nor may a command see what `NOACK` then leases for a moment.
         let is_read = |it: &Operation| {
             matches!(
                 it.action,
@@ -182,7 +182,7 @@ impl Connection {
         };
         let reads_group = operations.iter().any(is_read);
         let is_apart =
-            is_apart || (reads_group != self.batch.reads_group && self.link.gateway.is_offloaded());
+            is_apart || (reads_group != self.batch.reads_group && self.link.gateway.has_archive());
         if is_apart || add_load(&mut self.batch.load, operations, &limits).is_err() {
             Box::pin(self.flush()).await?;
             add_load(&mut self.batch.load, operations, &limits)?;

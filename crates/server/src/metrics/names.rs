@@ -322,7 +322,7 @@ metrics! {
     INDEX_PAGE_READS = Counter "ticketrail_index_page_reads_total" []
         "Pages that this node has read from its disk. Each read holds up its other work.";
     ARCHIVE_FAILING = Gauge "ticketrail_archive_failing" ["work"]
-        "1 while this node's last attempt at this work on the archive has failed. These metrics exist only with an archive.";
+        "1 while this node's last attempt at this work on the archive has failed; for `verify`, has found damage. These metrics exist only with an archive.";
     ARCHIVE_POINT = Gauge "ticketrail_archive_restore_point_timestamp_seconds" []
         "The time of the newest restore point; before the first one, when the archive was enabled. Absent while it is being disabled.";
     ARCHIVE_POINT_INTERVAL = Gauge "ticketrail_archive_restore_point_interval_seconds" []

@@ -159,6 +159,7 @@ impl Running {
         let store = config.archive.clone();
         let broker_config = BrokerConfig {
             open_bucket: Arc::new(move |url| ticketrail_archive::open(url, &store)),
+            page_items: ticketrail_core::limits::PAGE_ITEMS,
             node: me.node,
             boot: me.boot,
             disk: folders.disk_id(),

@@ -15,8 +15,8 @@ const SPEAK_FOR: [(&str, &[&str]); 40] = [
     (
         "show/option",
         &[
-            "consume", "dead", "exchange", "message", "publish", "queue", "receive", "schedule",
-            "transact",
+            "archive", "consume", "dead", "exchange", "message", "publish", "queue", "receive",
+            "schedule", "transact",
         ],
     ),
     ("verbs/audit", &["audit"]),

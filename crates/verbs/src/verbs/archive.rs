@@ -87,26 +87,27 @@ async fn verify(context: &Context, repair: bool) -> Result {
     let node = nodes
         .iter()
         .find(leads)
-        .or_else(|| nodes.iter().find(|it| it.own.is_some()));
-    let endpoint = node.and_then(|it| it.endpoint).unwrap_or_default();
-    let client = context.client_of(endpoint, context.global.timeout)?;
-    let bar = show::progress(
-        Some(status.pack_bytes + status.restore_point_bytes + status.retired_bytes),
-        PROGRESS,
-    );
-    let (mut page_token, mut bytes, mut faults) = (String::new(), 0, Vec::<ArchiveFault>::new());
-    loop {
-        let step = client
-            .verify_archive(VerifyArchiveRequest { page_token, repair })
-            .await?;
-        (page_token, bytes) = (step.next_page_token, bytes + step.bytes);
-        faults.extend(step.fault);
-        bar.iter().for_each(|bar| bar.set_position(bytes));
-        if page_token.is_empty() {
+        .or_else(|| nodes.iter().find(|it| it.own.is_some()))
+        .ok_or_else(|| Failure::Unwell("no member answers".to_owned()))?;
+    // A node shows the damage that it has found until a run of its own is clean.
+    let has_found_damage = |node: &&KnownNode<'_>| {
+        let archive = node.own.and_then(|it| it.archive.as_ref());
+        archive.is_some_and(|it| it.failures.iter().any(|it| it.work == "verify"))
+    };
+    let mut chosen = Vec::from_iter(nodes.iter().filter(has_found_damage));
+    if repair || chosen.is_empty() {
+        chosen.retain(|it| it.node_id != node.node_id);
+        chosen.insert(0, node);
+    }
+    let (mut bytes, mut faults) = (0, Vec::new());
+    for (nth, node) in chosen.into_iter().enumerate() {
+        let found;
+        (bytes, found) = verify_on(context, node, status, repair && nth == 0).await?;
+        faults.extend(found);
+        if faults.iter().any(|it| !it.is_repaired) {
             break;
         }
     }
-    bar.iter().for_each(|bar| bar.finish_and_clear());
     let sentence = match faults.is_empty() {
         true => format!("the archive is intact: {} were checked", show_bytes(bytes)),
         false => archive::faults(&faults),
@@ -114,6 +115,7 @@ async fn verify(context: &Context, repair: bool) -> Result {
     let object = json!({ "bytes": bytes, "faults": faults.iter().map(archive::fault_json).collect::<Value>() });
     context.done(&sentence, &object)?;
     let remedy = match repair {
+        true if nodes.len() == 1 => "put them back from a copy of the bucket",
         true => "put them back from a copy of the bucket; for a pack, also try with another leader",
         false => {
             "put them back from a copy of the bucket, or replace packs with: ticketrail archive verify --repair"
@@ -126,6 +128,35 @@ async fn verify(context: &Context, repair: bool) -> Result {
             count_of(count, "object")
         ))),
     }
+}
+
+/// Returns how many bytes the node has checked, and what it has found.
+async fn verify_on(
+    context: &Context,
+    node: &KnownNode<'_>,
+    status: &ArchiveStatus,
+    repair: bool,
+) -> Result<(u64, Vec<ArchiveFault>)> {
+    let endpoint = node.endpoint.unwrap_or_default();
+    let client = context.client_of(endpoint, context.global.timeout)?;
+    let bar = show::progress(
+        Some(status.pack_bytes + status.restore_point_bytes + status.retired_bytes),
+        PROGRESS,
+    );
+    let (mut page_token, mut bytes, mut faults) = (String::new(), 0, Vec::new());
+    loop {
+        let step = client
+            .verify_archive(VerifyArchiveRequest { page_token, repair })
+            .await?;
+        (page_token, bytes) = (step.next_page_token, bytes + step.bytes);
+        faults.extend(step.fault);
+        bar.iter().for_each(|bar| bar.set_position(bytes));
+        if page_token.is_empty() {
+            break;
+        }
+    }
+    bar.iter().for_each(|bar| bar.finish_and_clear());
+    Ok((bytes, faults))
 }
 
 async fn disable(context: &Context, wait: bool) -> Result {

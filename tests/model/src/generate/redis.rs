@@ -205,12 +205,20 @@ impl Generator {
             self.count()
         };
         let end = *self.dice.pick(&ENDS);
+        let fetched = self.dice.maybe(3, |dice| {
+            let lists = queues.iter().filter_map(|it| model.queue(&namespace, it));
+            let ids = lists.flat_map(|list| &list.messages).map(|it| it.id);
+            let mut ids = Vec::from_iter(ids.filter(|_| !dice.one_in(3)));
+            ids.sort_unstable();
+            ids
+        });
         Command::Pop(Pop {
             namespace,
             queues,
             end,
             count,
             to,
+            fetched,
         })
     }
 

@@ -1,7 +1,7 @@
 //! Lists and named consumers with any values in any field.
 
 use ticketrail_core::command::*;
-use ticketrail_core::{End, Offset, TimedOffset, WallTime};
+use ticketrail_core::{End, MessageId, Offset, TimedOffset, WallTime};
 
 use super::super::dice::Dice;
 use super::super::scenes::stage::push;
@@ -55,6 +55,7 @@ fn command(dice: &mut Dice) -> Command {
                 end: end(dice),
                 create: coin(dice),
             }),
+            fetched: dice.maybe(3, |dice| vec![MessageId(number(dice))]),
         }),
         5 => {
             let [start, stop] = [(); 2].map(|()| number(dice).cast_signed());

@@ -21,6 +21,7 @@ pub(super) fn empty_lists() -> Played {
             end: End::Right,
             count: 1,
             to: None,
+            fetched: None,
         })
     };
     let to = |name: &str| Destination::Queue(name.to_owned());

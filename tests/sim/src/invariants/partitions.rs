@@ -119,13 +119,17 @@ impl Partition {
         while let Some(mut prefix) = batches.get(..PREFIX_BYTES) {
             let (first, length) = (prefix.get_u64(), prefix.get_u32() as usize);
             let bytes = batches.split_to(batches.len().min(PREFIX_BYTES + length));
-            let got = Batch::new(bytes.clone()).and_then(|batch| values(&batch));
-            let got = got.map_err(|error| format!("at offset {first}, {error}"))?;
-            let end = first + got.len() as u64;
-            let is_as_sent =
-                |(_, sent): (&u64, &Batch)| sent.bytes()[PREFIX_BYTES..] == bytes[PREFIX_BYTES..];
-            if !(first..end).contains(&next)
-                || self.values.get(first as usize..end as usize) != Some(&got[..])
+            let read = Batch::new(bytes.clone()).and_then(|it| Ok((it.offsets(), values(&it)?)));
+            let (offsets, got) = read.map_err(|error| format!("at offset {first}, {error}"))?;
+            let end = first + u64::from(offsets);
+            // A batch may have lost its first records to a trim.
+            let start = end - got.len() as u64;
+            let is_as_sent = |(_, sent): (&u64, &Batch)| match start == first {
+                true => sent.bytes()[PREFIX_BYTES..] == bytes[PREFIX_BYTES..],
+                false => first < self.trim_tried,
+            };
+            if !(start..end).contains(&next)
+                || self.values.get(start as usize..end as usize) != Some(&got[..])
                 || !self.batches.range(first..end).all(is_as_sent)
             {
                 return Err(format!(
@@ -140,7 +144,9 @@ impl Partition {
 }
 
 fn values(batch: &Batch) -> Result<Vec<Bytes>, BatchError> {
-    batch.check()?;
+    if !batch.is_thinned() {
+        batch.check()?;
+    }
     let mut values = Vec::new();
     let records = batch.unpack(UNPACKED_BYTES_MAX)?;
     records.each(|record| values.push(Bytes::copy_from_slice(record.value.unwrap_or_default())))?;

@@ -73,8 +73,10 @@ impl Replay {
         let (model, core) = (one_form(&model_outcomes), one_form(outcomes));
         for (place, (model, core)) in model.iter().zip(&core).enumerate() {
             let is_other_way = |before: &Before<'_>| before.is_other_way(place, model, core);
-            if model != core && !before.as_ref().is_some_and(is_other_way) {
-                let command = &entry.commands[place];
+            let command = &entry.commands[place];
+            // The model has no pages, which change no other answer.
+            let is_page = matches!(command, Command::PageIndex(_));
+            if model != core && !is_page && !before.as_ref().is_some_and(is_other_way) {
                 return Err(format!(
                     "entry {index}, command {place} {command:?} is answered {core:?}, where the model says {model:?}"
                 ));

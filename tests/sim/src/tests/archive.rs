@@ -38,7 +38,8 @@ const DISK_FAULTS: &[Fault] = &[
 ];
 
 /// What a run must reach, each from so many seeds on.
-const REACHED: [(&str, u64); 17] = [
+const REACHED: [(&str, u64); 18] = [
+    ("pages", 2),
     ("new packs", 2),
     ("rewritten packs", 2),
     ("deleted packs", 2),

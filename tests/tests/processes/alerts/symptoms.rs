@@ -31,6 +31,7 @@ pub(super) fn show(alert: &str, first: &Look, last: &Look) -> bool {
         "TicketrailDiskWasFull" => has("ticketrail_disk_recoveries_total"),
         "TicketrailPublishesBlocked" => has("ticketrail_publishes_blocked"),
         "TicketrailBodiesNotCompacted" => on_a_node(&|told| bodies_share(told) > 1.25),
+        "TicketrailArchiveFailing" => has("ticketrail_archive_failing"),
         "TicketrailClockAlarm" => has("ticketrail_clock_alarm"),
         "TicketrailClockOff" => on_a_node(&is_clock_off),
         "TicketrailNotWell" => on_a_node(&|told| sum(told, "ticketrail_ready", "") == 0.0),

@@ -598,3 +598,20 @@ pub(super) async fn of_backups_and_certificates(watch: &mut Watch) {
     backup("second").await;
     watch.well().await;
 }
+
+/// The share of the archive is no longer mounted.
+pub(super) async fn of_the_archive(watch: &mut Watch) {
+    let (cluster, folder) = (watch.cluster.clone(), tempfile::tempdir().unwrap());
+    let bucket = folder.path().join("bucket");
+    std::fs::create_dir(&bucket).unwrap();
+    let url = format!("file://{}", bucket.display());
+    let often = ["--restore-point-every=1s", "--keep-restore-points=1m"];
+    cluster
+        .ok(&[&["archive", "enable", &url], &often[..]].concat())
+        .await;
+    std::fs::rename(&bucket, folder.path().join("hidden")).unwrap();
+    let fires = ["TicketrailArchiveFailing", "TicketrailRestorePointOld"];
+    watch.trouble(&fires, async || {}).await;
+    cluster.ok(&["archive", "disable", "--wait"]).await;
+    watch.well().await;
+}

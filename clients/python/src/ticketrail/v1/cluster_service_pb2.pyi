@@ -1742,7 +1742,7 @@ class ArchiveFailure(google.protobuf.message.Message):
     SINCE_FIELD_NUMBER: builtins.int
     MESSAGE_FIELD_NUMBER: builtins.int
     work: builtins.str
-    """`check`, `read`, `upload`, `rewrite`, `delete` or `fetch_back`."""
+    """`check`, `read`, `upload`, `rewrite`, `delete`, `fetch_back` or `verify`."""
     message: builtins.str
     """The last cause. Only an administrator sees it."""
     @property

@@ -207,3 +207,11 @@ pub struct Counters {
     /// Of a stream: removed by compaction. Of a group that leases: removed so before the group reached them.
     pub compacted: u64,
 }
+
+impl Counters {
+    /// Whether a message has ever come from a queue or group, rather than from a publish.
+    #[must_use]
+    pub fn has_moved_in(&self) -> bool {
+        self.dead_lettered_in > 0 || self.redriven_in > 0
+    }
+}

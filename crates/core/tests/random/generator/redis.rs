@@ -128,6 +128,7 @@ impl Generator {
             end: self.end(),
             count: self.from32(1, if to.is_some() { 1 } else { 12 }),
             to,
+            fetched: None,
         })
     }
 

@@ -1,6 +1,7 @@
 //! The commands that add and remove messages by their place.
 
 use bytes::Bytes;
+use ticketrail_core::MessageId;
 use ticketrail_core::command::{
     DeleteFromStream, Expire, ExpireWhen, Keep, Pop, PopTarget, Publish, Push, Together, TrimList,
     TrimStream,
@@ -61,6 +62,9 @@ pub(super) fn pop(c: &Pop) -> store::Pop {
             end: end(Some(to.end)),
             create: to.create,
         }),
+        fetched: c.fetched.as_ref().map(|ids| store::FetchedMessages {
+            ids: ids.iter().map(|id| id.0).collect(),
+        }),
     }
 }
 
@@ -79,13 +83,17 @@ pub(super) fn pop_from(c: store::Pop) -> Result<Pop, DecodeError> {
         end: required_end(c.end, "Pop.end")?,
         count: c.count,
         to: c.to.map(target).transpose()?,
+        fetched: c
+            .fetched
+            .map(|it| it.ids.into_iter().map(MessageId).collect()),
     })
 }
 
-/// An upper bound of the stored size of a pop's names.
+/// An upper bound of the stored size of a pop's names and ids.
 pub(super) fn pop_bytes_max(c: &Pop) -> usize {
     let names = c.queues.iter().chain(c.to.iter().map(|to| &to.queue));
-    c.namespace.len() + names.map(|name| name.len() + 6).sum::<usize>()
+    let ids = c.fetched.as_ref().map_or(0, |ids| 10 * ids.len() + 12);
+    c.namespace.len() + ids + names.map(|name| name.len() + 6).sum::<usize>()
 }
 
 pub(super) fn trim_stream(c: &TrimStream) -> store::TrimStream {

@@ -68,18 +68,26 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
         later,
         sooner,
     });
+    let fetched = of(vec(any::<u64>().prop_map(MessageId), 0..3));
     prop_oneof![
-        (name(), vec(name(), 0..3), end(), any::<u32>(), of(to)).prop_map(
-            |(namespace, queues, end, count, to)| {
+        (
+            name(),
+            vec(name(), 0..3),
+            end(),
+            any::<u32>(),
+            of(to),
+            fetched
+        )
+            .prop_map(|(namespace, queues, end, count, to, fetched)| {
                 Command::Pop(Pop {
                     namespace,
                     queues,
                     end,
                     count,
                     to,
+                    fetched,
                 })
-            }
-        ),
+            }),
         (name(), name(), any::<[i64; 2]>()).prop_map(|(namespace, queue, [start, stop])| {
             Command::TrimList(TrimList {
                 namespace,

@@ -85,7 +85,7 @@ fn push(end: Option<End>, count: u32) -> Push {
     }
 }
 
-fn by_place() -> [(&'static str, Command); 8] {
+fn by_place() -> [(&'static str, Command); 9] {
     let pop = Pop {
         namespace: "shop".into(),
         queues: vec!["urgent".into(), "orders".into()],
@@ -96,6 +96,11 @@ fn by_place() -> [(&'static str, Command); 8] {
             end: End::Left,
             create: true,
         }),
+        fetched: None,
+    };
+    let pop_fetched = Pop {
+        fetched: Some(vec![MessageId(7), MessageId(300)]),
+        ..pop.clone()
     };
     let trim_list = TrimList {
         namespace: "shop".into(),
@@ -138,6 +143,7 @@ fn by_place() -> [(&'static str, Command); 8] {
     };
     [
         ("pop", Command::Pop(pop)),
+        ("pop_fetched", Command::Pop(pop_fetched)),
         ("trim_list", Command::TrimList(trim_list)),
         ("trim_stream", trim(Keep::Newest(100), u64::MAX)),
         ("trim_stream_to_a_place", trim(Keep::From(PLACE), 10)),
