@@ -1,6 +1,7 @@
 // The cluster: who belongs to it, who leads, what happened; and a proof that nothing confirmed is missing, whatever one stops.
 
 import { charts } from "./chart.js";
+import { archiveTable } from "./cluster-archive.js";
 import { capsTable } from "./cluster-caps.js";
 import { tlsTable } from "./cluster-tls.js";
 import { action, confirmed, fill, h, refill, scroll } from "./dom.js";
@@ -22,7 +23,7 @@ export function clusterPage() {
     refill(events, last.length > 0 ? last.map((event) => h("li", { class: event.kind }, h("time", {}, clock(event.at)), ` ${event.text}`)) : h("li", {}, "No node events were recorded in this period."));
   });
   speed.follow(null);
-  const [tls, caps] = [tlsTable(), capsTable()];
+  const [archive, tls, caps] = [archiveTable(), tlsTable(), capsTable()];
   let startsNodes = false;
   get("console").then((told) => {
     startsNodes = told.starts_nodes;
@@ -64,6 +65,7 @@ export function clusterPage() {
       h("td", { class: "wide" }, node.address), h("td", { class: "number" }, node.lag_entries === null ? "–" : count(node.lag_entries)),
       h("td", { class: "number wide" }, bytes(node.disk_taken_bytes)), h("td", { class: "number wide" }, bytes(node.disk_free_bytes)),
       h("td", {}, node.up ? h("small", { class: node.why_not_well ? "bad" : "" }, node.remark || (node.why_not_well ? `unhealthy: ${node.why_not_well} ` : "")) : null, buttonsOf(node)))));
+    archive.show(nodes, leader);
     tls.show(nodes);
   }
 
@@ -72,6 +74,7 @@ export function clusterPage() {
     scroll("nodes", h("table", {}, h("thead", {}, h("tr", {},
       ["Node", "State", "Address", "Entries behind", "Disk used", "Disk free", "Change"].map((title, place) =>
         h("th", { scope: "col", class: [place > 2 && place < 6 ? "number" : "", [2, 4, 5].includes(place) ? "wide" : ""].join(" ").trim() || null }, title)))), body)),
+    archive.element,
     tls.element,
     caps.element,
     !lacks("admin") && h("p", {}, h("a", { href: "/cluster/connections" }, "See the connections of clients")),

@@ -26,6 +26,7 @@ import { me } from "./rights.js";
  * @property {string} address @property {string} version @property {number | null} applied_index
  * @property {number | null} lag_entries @property {number | null} disk_taken_bytes @property {number | null} disk_free_bytes
  * @property {import("./cluster-tls.js").Tls} [tls] absent if it has no certificate, or does not answer
+ * @property {import("./cluster-archive.js").Archive} [archive] absent if there is none, or the node does not answer
  */
 /** @typedef {{at: number, kind: string, text: string}} NodeEvent */
 /**

@@ -31,6 +31,7 @@ const FILES: &[(&str, &str)] = files![
     "bindings.js",
     "body.js",
     "chart.js",
+    "cluster-archive.js",
     "cluster-caps.js",
     "cluster-tls.js",
     "cluster.js",

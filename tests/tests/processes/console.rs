@@ -106,6 +106,12 @@ async fn the_pages_tell_of_nodes_that_die() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs chromium and Python"]
+async fn the_archive_is_shown_with_its_failures() {
+    in_a_browser(async |browser, demo| cluster::archive(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
 async fn the_playground_shows_what_its_code_does() {
     in_a_browser(async |browser, demo| playground::all(browser, &demo.client, &demo.dev).await)
         .await;

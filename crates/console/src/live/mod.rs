@@ -1,5 +1,6 @@
 //! The live view that all pages of one user share. One task polls the cluster, pages get the changes, and the last day is kept.
 
+mod archive;
 mod history;
 mod login_status;
 mod namespaces;

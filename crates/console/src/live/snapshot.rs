@@ -9,6 +9,7 @@ use ticketrail_views::json::hex;
 use ticketrail_views::json::node::role;
 use ticketrail_views::overview::{NodeRow, NodeState, Overview};
 
+use super::archive::Archive;
 use super::needs::{Losses, Need, Needs, of_archive, of_nodes, of_quotas, of_tls};
 use super::row::{Queue, millis};
 use super::rows::Rows;
@@ -69,6 +70,9 @@ pub(super) struct Node {
     /// Absent if the node has no certificate, or does not answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     tls: Option<Tls>,
+    /// Absent if there is no archive, or the node does not answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    archive: Option<Archive>,
 }
 
 /// Something that happened to the nodes.
@@ -250,6 +254,7 @@ fn node(row: &NodeRow, at: u64) -> Node {
         disk_taken_bytes: row.disk_taken_bytes,
         disk_free_bytes: row.disk_free_bytes,
         tls: row.tls.as_ref().map(|tls| Tls::new(tls, at)),
+        archive: row.archive.as_ref().map(Archive::new),
     }
 }
 

@@ -1,5 +1,8 @@
 //! Nodes die, and the pages say what that means.
 
+use ticketrail_client::Client;
+use ticketrail_client::proto::EnableArchiveRequest;
+
 use super::browser::Browser;
 use crate::docs::dev::Dev;
 
@@ -64,4 +67,24 @@ async fn without_a_majority_nothing_looks_well(browser: &Browser, dev: &mut Dev)
     browser.go("/cluster").await;
     browser.says("3 of 3 nodes answer; node").await;
     browser.is_live().await;
+}
+
+pub(super) async fn archive(browser: &Browser, client: &Client) {
+    browser.go("/cluster").await;
+    browser.says("3 of 3 nodes answer").await;
+    assert!(!browser.text().await.contains("restore point"));
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", folder.path().display());
+    let request = EnableArchiveRequest {
+        url: url.clone(),
+        ..EnableArchiveRequest::default()
+    };
+    client.enable_archive(request).await.unwrap();
+    browser.says(&format!("The archive at {url} is on.")).await;
+    browser
+        .is("/^\\d/.test(document.querySelector('.counts dd').textContent)")
+        .await;
+    browser.is_accessible("the cluster with an archive").await;
+    folder.close().unwrap();
+    browser.says("failing: ").await;
 }
