@@ -248,6 +248,7 @@ def test_mistakes_with_a_folder_are_named_with_their_remedy(new_cluster, tmp_pat
         (cluster, ["backup", "verify", store.path], "archive verify"),
         (cluster, [*restore, f"--from={store.path}"], f"--from {store.url}`"),
         (cluster, [*restore, f"--from={folder}", "--detach"], f"--from {store.url}`"),
+        (cluster, [*restore, f"--from={store.url}", "--detach"], "an older restore point with --at"),
         (cluster, [*restore, f"--from={store.url}/missing"], "does not exist: check the URL"),
     ]
     said = [(where.cli(*arguments, check=False).stderr, words) for where, arguments, words in mistakes]

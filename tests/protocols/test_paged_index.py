@@ -17,6 +17,11 @@ VALUES = [b"%d" % number + b"." * (number * 7 % 13) for number in range(COUNT)]
 PAGES_MIN = 2 + 8 + 4
 
 
+def publish_with_keys(own):
+    keyed = [ticketrail.Properties(group_key=f"customer {number % 5}") for number in range(COUNT)]
+    own.publish("accounts", *(ticketrail.Message(body=v, properties=p) for v, p in zip(VALUES, keyed, strict=True)))
+
+
 def fill(cluster, node, client):
     cluster.cli("queue", "create", "orders", "--kind=stream", "--keep=forever", "--partitions=2")
     for name in ("events", "accounts"):
@@ -28,8 +33,7 @@ def fill(cluster, node, client):
     # A pipeline of Redis would make few runs.
     rdkafka.produce(producer, "events", records)
     with cluster.client() as own:
-        keyed = [ticketrail.Properties(group_key=f"customer {number % 5}") for number in range(COUNT)]
-        own.publish("accounts", *(ticketrail.Message(body=v, properties=p) for v, p in zip(VALUES, keyed, strict=True)))
+        publish_with_keys(own)
     return [entry_id for entry_id, _ in client.xrange("events")]
 
 
@@ -108,3 +112,30 @@ def test_pages_are_in_restore_points_and_backups(new_cluster, tmp_path):
         node.start()
         assert node.metric("index_pages") >= PAGES_MIN
         check_reads(cluster, node, client, ids)
+
+
+def test_a_start_from_a_snapshot_file_finds_the_pages_that_have_died_since(new_cluster, tmp_path):
+    cluster = new_cluster(config="[snapshots]\nevery_bytes = 1048576\nlog_bytes_kept = 1048576\n")
+    (node,) = cluster.nodes
+    cluster.cli("queue", "create", "accounts", "--kind=stream", "--keep=forever")
+    cluster.cli("queue", "create", "filler")
+    with cluster.client() as own:
+        publish_with_keys(own)
+        cluster.cli("archive", "enable", buckets.Folder(tmp_path).url)
+        wait_for(lambda: node.metric("index_pages") == 4)
+
+        def is_first_segment_purged():
+            own.publish("filler", bytes(1_000_000))
+            return node.view().disk.live_body_bytes
+
+        wait_for(is_first_segment_purged)
+    wait_for(lambda: node.metric("checkpoint_index") == node.view().applied_index)
+    for name in ("accounts", "filler"):
+        cluster.cli("queue", "delete", name, "--force")
+    wait_for(lambda: node.metric("index_pages") == 0)
+    freed_at = node.view().applied_index
+    wait_for(lambda: node.metric("checkpoint_index") >= freed_at)
+    node.stop()
+    shutil.rmtree(node.data / "checkpoint")
+    node.start()
+    assert node.metric("index_page_reads_total") == 4

@@ -49,8 +49,9 @@ const WANTED: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// What takes millions of messages, or more than an entry's budget. The core's own tests reach it.
-const OUT_OF_REACH: [(&str, &str); 2] = [
+/// What takes millions of messages, more than an entry's budget, or the core's own index. The core's own tests reach it.
+const OUT_OF_REACH: [(&str, &str); 3] = [
+    ("command", "PageIndex"),
     ("rejection", "TooManyKeys"),
     ("transactional refusal", "StillAborting"),
 ];

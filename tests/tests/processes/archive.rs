@@ -408,6 +408,7 @@ async fn mistakes_are_named_and_nothing_that_is_needed_is_deleted() {
         !output.status.success() && said.contains("damaged"),
         "{output:?}"
     );
+    assert!(said.contains("offsets 0 to 49 of `default/rare`"), "{said}");
     cluster.ticketrail(&["archive", "verify", "--repair"]).await;
     until("the damaged pack to go", secs(60), async || {
         (!pack.exists()).then_some(()).ok_or(())

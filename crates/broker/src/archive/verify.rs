@@ -1,10 +1,14 @@
 //! Checks the archive's objects, one in each call: its owner, its packs, and then the parts of its restore points.
 
-use ticketrail_core::State;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
 use ticketrail_core::archive::{ArchiveRow, ObjectKey, PackRow};
+use ticketrail_core::{LiveRun, State, SurveyCursor};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use ticketrail_raft::{ArchiveError, Objects, PointName};
+use tokio::task::yield_now;
 use tokio::time::{Instant, timeout_at};
 
 use super::Archive;
@@ -13,6 +17,10 @@ use crate::bucket::{ArchiveWork, problem_of};
 
 /// Ends the page tokens of a run that has found a fault.
 const FAULTY: &str = " faulty";
+
+/// How many streams the fault of a pack names.
+const NAMED_STREAMS_MAX: usize = 10;
+const RUNS_PER_HOLD: usize = 256;
 
 /// The next object to check.
 #[derive(Clone, Copy)]
@@ -197,6 +205,35 @@ impl Archive {
         }
     }
 
+    /// Names the offsets that streams have in these log entries, so that readers can be moved past them.
+    async fn streams_in(&self, indexes: Range<u64>) -> String {
+        let (replica, mut streams) = (&self.log.replica, BTreeMap::new());
+        let mut at = Some(SurveyCursor::within(indexes));
+        while let Some(from) = at {
+            let mut note = |run: LiveRun| {
+                if run.is_in_stream {
+                    let last = run.offset.0 + u64::from(run.count) - 1;
+                    streams.entry(run.queue).or_insert((run.offset.0, last)).1 = last;
+                }
+            };
+            at = replica.with_state(|state| state.survey(from, RUNS_PER_HOLD, &mut note));
+            yield_now().await;
+        }
+        let others = streams.len().saturating_sub(NAMED_STREAMS_MAX);
+        let named = streams.into_iter().take(NAMED_STREAMS_MAX);
+        let named = named.filter_map(|(id, (first, last))| {
+            replica.with_state(|state| {
+                let stream = state.queue_by_id(id)?;
+                let (namespace, name) = (stream.namespace, stream.name);
+                Some(format!(
+                    "; offsets {first} to {last} of `{namespace}/{name}`"
+                ))
+            })
+        });
+        let others = (others > 0).then(|| format!("; and {others} more streams"));
+        named.chain(others).collect()
+    }
+
     async fn check_pack(
         &self,
         objects: &Objects,
@@ -225,6 +262,9 @@ impl Archive {
                 }
                 Err(_) => fault.effect = format!("{effect}, and node {} does not", self.log.node()),
             }
+        }
+        if let Some(fault) = fault.as_mut().filter(|it| !it.is_repaired) {
+            fault.effect += &self.streams_in(first..pack.end).await;
         }
         Ok(Checked {
             next: Some(Next::Pack(pack.end)),

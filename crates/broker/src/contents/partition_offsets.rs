@@ -1,7 +1,7 @@
 //! Finds the partitions of a stream's messages, and their offsets there. The state has an index only for the other direction, so each
 //! partition is searched, in short holds of the state.
 
-use ticketrail_core::{PartitionView, QueueId, State};
+use ticketrail_core::{Offset, QueueId};
 use ticketrail_proto::v1;
 use tokio::task::yield_now;
 
@@ -27,7 +27,8 @@ impl Broker {
         };
         let runs_max = offsets.len().min(RUNS_PER_HOLD);
         for partition in 0..count {
-            let mut next = replica.with_state(|state| first_from(state, stream, partition, first));
+            let mut next = replica
+                .with_state(|state| state.partition_offset(stream, partition, Offset(first)));
             while let Some(from) = next.take() {
                 let runs = replica.with_state(|state| {
                     // Retention may have passed it since the last hold.
@@ -58,20 +59,4 @@ impl Broker {
         }
         found
     }
-}
-
-/// The partition's offset of its first message at or after an offset of the stream, or else its end.
-fn first_from(state: &State, stream: QueueId, partition: u32, at: u64) -> Option<u64> {
-    let PartitionView {
-        mut start, mut end, ..
-    } = state.partition(stream, partition)?;
-    while start < end {
-        let middle = start + (end - start) / 2;
-        let runs = state.partition_runs(stream, partition, middle..u64::MAX, u64::MAX, 1);
-        match runs.first().is_some_and(|run| run.stream_offset.0 < at) {
-            true => start = middle + 1,
-            false => end = middle,
-        }
-    }
-    Some(start)
 }

@@ -26,6 +26,8 @@ use crate::overload::{Bound, Share};
 const RUNS_MAX: usize = 4_096;
 /// How often a partition is asked for that many more, while all are deleted.
 const GAP_PAGES_MAX: usize = 16;
+/// After how many reads of an index's pages a plan takes no further partition, since it holds the state meanwhile.
+const PAGE_READS_MAX: u64 = 32;
 /// How often a fetch that has some records looks whether it has `bytes_min`.
 const RECOUNT_EVERY: Duration = Duration::from_millis(5);
 
@@ -209,15 +211,23 @@ impl AuthorizedBroker {
                 gap_ends: BTreeMap::new(),
                 is_enough: false,
             };
-            choose_runs(state, request, turn, &mut plan);
+            let reads_max = self.replica().page_reads() + PAGE_READS_MAX;
+            let is_spent = || self.replica().page_reads() >= reads_max;
+            choose_runs(state, request, turn, is_spent, &mut plan);
             plan
         })
     }
 }
 
 /// Gives each partition that has records an equal part of the answer. So they stay close in the log, and one read of the disk serves all.
-/// If not even their first batches fit, `turn` decides which come first, so that none starves.
-fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan) {
+/// If not even their first batches fit, or the plan `is_spent` before the last, `turn` decides which come first, so that none starves.
+fn choose_runs(
+    state: &State,
+    request: &Fetch<'_>,
+    turn: usize,
+    is_spent: impl Fn() -> bool,
+    plan: &mut Plan,
+) {
     let found = plan
         .partitions
         .iter()
@@ -267,7 +277,8 @@ fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan)
             .extend(needs_marker.then_some((slot, reached)));
         plan.runs
             .extend(runs.into_iter().map(|run| Planned { slot, stream, run }));
-        if bytes >= bytes_max {
+        if bytes >= bytes_max || is_spent() {
+            plan.is_enough = true;
             break;
         }
     }

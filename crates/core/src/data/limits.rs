@@ -392,7 +392,7 @@ pub const PAGE_ITEMS: usize = 4_096;
 pub const RUN_CHUNK_ITEMS: usize = 32;
 /// The bodies of a page's messages are counted in ranges of at most this many log indexes.
 pub const PAGED_BODIES_INDEXES: u64 = 64 * BODY_BUCKET_INDEXES;
-/// After how many pages a list of a partition's runs ends, since other partitions may fill most of each.
+/// How many pages a query reads for a partition's runs, or for a group's positions.
 pub const PAGES_PER_HOLD: usize = 8;
 /// How many messages ahead of a group the leader loads keys.
 pub const KEYS_AHEAD: u64 = 8_192;

@@ -34,12 +34,16 @@ pub struct LiveRun {
     pub is_output: bool,
     /// The queue or stream that has them.
     pub queue: QueueId,
+    /// The first one's offset there; 0 for an output.
+    pub offset: Offset,
     /// Whether that is a stream that has appended them.
     pub is_in_stream: bool,
 }
 
 impl LiveRun {
-    fn of_output(body: BodyRef, bytes: u32, queue: QueueId) -> Self {
+    /// A body that is no message.
+    #[must_use]
+    pub fn of_output(body: BodyRef, bytes: u32, queue: QueueId) -> Self {
         Self {
             body,
             count: 1,
@@ -47,6 +51,7 @@ impl LiveRun {
             copies: 1,
             is_output: true,
             queue,
+            offset: Offset(0),
             is_in_stream: false,
         }
     }
@@ -281,6 +286,7 @@ impl State {
             copies,
             is_output: false,
             queue,
+            offset: from,
             is_in_stream: false,
         }
     }

@@ -10,6 +10,7 @@ use crate::command::NewPosition;
 use crate::context::ApplyContext;
 use crate::data::group_name::split_group;
 use crate::data::id::{Offset, QueueId};
+use crate::data::limits::PAGES_PER_HOLD;
 use crate::data::membership::GroupName;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::partitions::{PartitionView, PositionRow};
@@ -147,7 +148,7 @@ impl Queue {
     ) -> QueueView<'a> {
         let stream = &context.messages[self.source];
         let (mut counters, mut lag, mut oldest) = (self.counters, 0, None);
-        let mut offsets_ahead = 0_u64;
+        let (mut offsets_ahead, mut pages) = (0_u64, 0);
         for (partition, row) in context.positions.of(self.id) {
             let PartitionView {
                 start, stable_end, ..
@@ -160,10 +161,12 @@ impl Queue {
                 .cut
                 .saturating_add(start.saturating_sub(row.cut_from));
             if ahead > 0 {
-                oldest = oldest
-                    .into_iter()
-                    .chain(stream.stream_offset(partition, from))
-                    .min();
+                // A view of many partitions reads few pages, and takes each other position for its page's beginning.
+                let page = stream.page_begin(partition, from);
+                pages += usize::from(page.is_some());
+                let at = page.filter(|_| pages > PAGES_PER_HOLD);
+                let at = at.or_else(|| stream.stream_offset(partition, from));
+                oldest = oldest.into_iter().chain(at).min();
             }
         }
         let oldest = oldest.unwrap_or(stream.readable_end());

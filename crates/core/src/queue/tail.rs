@@ -236,8 +236,11 @@ impl Queue {
                     .at_or_after(first)
                     .is_some_and(|(at, _)| at == first)
             };
-            if self.group.seeking().is_none() || first < self.group.kept_below() || !is_ready() {
+            if self.group.seeking().is_none() || !is_ready() {
                 return Some((first, count));
+            }
+            if first < self.group.kept_below() {
+                return Some((first, count.min(self.group.kept_below().0 - first.0)));
             }
             at = first.plus(count);
         }

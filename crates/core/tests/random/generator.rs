@@ -281,6 +281,14 @@ impl Generator {
     }
 
     fn rare(&mut self) -> Command {
+        // The test `pages` makes the valid ones.
+        if self.random.one_in(10) {
+            return Command::PageIndex(PageIndex {
+                stream: QueueId(self.number(6)),
+                end: self.number(40),
+                ..PageIndex::default()
+            });
+        }
         if self.random.one_in(5) {
             let url = "file:///a".into();
             let step = match self.random.one_in(2) {

@@ -31,6 +31,7 @@ use ticketrail_proto::stored::Origin;
 use self::letters::message_at;
 use self::settings::{changes, settings};
 
+pub(crate) use archive::page;
 pub(crate) use kafka::produce;
 pub(crate) use redis::push;
 pub(crate) use rows::{row, row_key};

@@ -19,7 +19,7 @@ fn any_command() -> impl Strategy<Value = (Command, Vec<Bytes>)> {
         1 => arbitrary::publish().prop_map(|(publish, messages)| {
             (Command::Publish(publish), messages.into_iter().map(Bytes::from).collect())
         }),
-        3 => arbitrary::transaction().prop_union(arbitrary::push()).or(arbitrary::output()).or(arbitrary::scheduled()).prop_map(|(command, messages)| {
+        3 => arbitrary::transaction().prop_union(arbitrary::push()).or(arbitrary::output()).or(arbitrary::page()).or(arbitrary::scheduled()).prop_map(|(command, messages)| {
             (command, messages.into_iter().map(Bytes::from).collect())
         }),
     ]

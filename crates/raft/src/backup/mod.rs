@@ -26,7 +26,10 @@ pub enum RestoreError {
     #[error(transparent)]
     Backup(#[from] BackupError),
     /// The bucket failed, or lacks a part of the restore point.
-    #[error(transparent)]
+    #[error("{}{}", .0, match .0 {
+        ArchiveError::Missing(_) | ArchiveError::Damaged(_) => ": put it back from a copy of the bucket, or choose an older restore point with --at",
+        _ => "",
+    })]
     Archive(#[from] ArchiveError),
     /// The claim could not be written.
     #[error(

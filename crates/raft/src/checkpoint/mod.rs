@@ -8,6 +8,7 @@
 //! * Raft's log is purged up to the *older* of the two snapshot files, except for the entries kept for lagging peers.
 //! * A segment is recycled only when the state of a *durable* checkpoint refers to nothing in it: the state
 //!   recovered after a crash must find its message bodies.
+//! * The pages of the oldest usable snapshot file stay, too (see `pins`). Those of a newer one are among them, or in entries that are not purged.
 //! * Bodies of streams count as dead if that checkpoint has them in a pack, and the disk is to keep no more (see `offloaded`).
 //! * If a segment still has a few live bodies, they are moved first (see `compaction`).
 //! * A full disk is not fatal here: the log is the durable state, and the failed write is retried
@@ -93,6 +94,8 @@ pub(crate) struct Checkpointer {
     checkpoint: Mark,
     snapshot: Mark,
     recycled_at: Duration,
+    /// The last entry of the snapshot file whose pages are pinned.
+    pinned_file: Option<u64>,
     /// When the next segment is due for its check; `None` once all are checked.
     check_at: Option<Duration>,
     /// How many segment checks in a row could not be done.
@@ -182,6 +185,7 @@ impl Checkpointer {
             checkpoint: mark,
             snapshot,
             recycled_at: now,
+            pinned_file: None,
             check_at: Some(now + CHECK_EVERY),
             checks_refused: 0,
             stores_given_up: 0,
@@ -233,6 +237,9 @@ impl Checkpointer {
         self.readers
             .holds
             .break_old(applied_bytes, self.config.hold_bytes_max);
+        if !last {
+            self.pin_pages();
+        }
         self.checkpoint(last)?;
         if last {
             return Ok(());
@@ -248,6 +255,20 @@ impl Checkpointer {
         compacted.map_err(WriteError::Broken)?;
         self.check_segment();
         Ok(())
+    }
+
+    /// Returns whether another snapshot file has become the one that a start may need.
+    fn pin_pages(&mut self) -> bool {
+        let file = self.snapshot_files.oldest_usable(&self.log);
+        let Some(file) = file.filter(|it| it.last_index() != self.pinned_file) else {
+            return false;
+        };
+        self.pinned_file = file.last_index();
+        match file.pages() {
+            Ok(pages) => self.shared.pins.pin_pages(pages),
+            Err(error) => tracing::warn!(%error, "a snapshot file could not be read"),
+        }
+        true
     }
 
     /// Checks one segment. Damage stops the log, and with it the node; so do repeated read failures.
@@ -486,8 +507,8 @@ impl Checkpointer {
 
     /// `own_holds` are those of an export of the very state in which the segments are dead.
     fn recycle(&mut self, dead: &DeadSegments, own_holds: usize) -> Result<(), WriteError> {
-        // A reader may have taken a hold since `dead` was computed. If so, leave the recycling for a later round.
-        if self.readers.holds.count() != own_holds {
+        // A reader may have taken a hold since `dead` was computed, or a snapshot may have come. If so, leave the recycling for a later round.
+        if self.pin_pages() || self.readers.holds.count() != own_holds {
             return Ok(());
         }
         self.recycled_at = (self.shared.now)();

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ticketrail_core::{SurveyCursor, Surveyor};
+use ticketrail_core::{LiveRun, PageRef, QueueId, SurveyCursor, Surveyor};
 use ticketrail_storage::{Holder, Log};
 use tokio::sync::OwnedMutexGuard;
 
@@ -174,13 +174,31 @@ impl Compactor {
     }
 
     fn weigh(&mut self, mut at: SurveyCursor, mut files: Files) {
+        let pinned = self.shared.pins.pages();
+        let is_pinned = |run: &LiveRun| {
+            pinned
+                .binary_search_by_key(&run.body, PageRef::body)
+                .is_ok()
+        };
         for _ in 0..SURVEYS_PER_ROUND {
-            let applied = self.shared.lock();
-            let next = applied
+            let next = self
+                .shared
+                .lock()
                 .state
-                .survey(at, SURVEY_RUNS, &mut |run| files.add(run));
-            drop(applied);
+                .survey(at, SURVEY_RUNS, &mut |run| {
+                    if !(run.is_output && is_pinned(&run)) {
+                        files.add(run);
+                    }
+                });
             let Some(next) = next else {
+                // Or the pages of a deleted stream would be moved again and again.
+                for page in pinned.iter() {
+                    files.add(LiveRun::of_output(
+                        page.body(),
+                        page.bytes,
+                        QueueId::default(),
+                    ));
+                }
                 return self.choose(&files);
             };
             at = next;

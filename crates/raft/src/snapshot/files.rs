@@ -3,7 +3,8 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use ticketrail_core::State;
+use ticketrail_core::{PageRef, Row, RowKey, State};
+use ticketrail_proto::stored::{decode_row, decode_row_key};
 use ticketrail_storage::disk::is_shortage;
 use ticketrail_storage::snapshot::{self, Manifest, Snapshot, SnapshotName, SnapshotWriter};
 use ticketrail_storage::{Disk, DiskFile, Identity, Log};
@@ -70,6 +71,19 @@ impl StoredSnapshot {
             rows.push((key.to_vec(), value.to_vec()));
         })?;
         Ok((reading.state()?, rows))
+    }
+
+    /// Reads where the pages of its state are.
+    pub(crate) fn pages(&self) -> io::Result<Vec<PageRef>> {
+        let mut pages = Vec::new();
+        snapshot::open(&*self.disk, self.owner, &self.name)?.for_each_row(&mut |key, row| {
+            if let Ok(RowKey::Page(..)) = decode_row_key(key)
+                && let Ok(Row::Page(page)) = decode_row(row)
+            {
+                pages.push(page.stored);
+            }
+        })?;
+        Ok(pages)
     }
 }
 
@@ -216,6 +230,13 @@ impl SnapshotFiles {
     /// The second newest file. The log is purged only up to it, so that damage to the newest file loses nothing.
     pub(crate) fn older(&self) -> Option<StoredSnapshot> {
         self.files().get(1).cloned()
+    }
+
+    /// The oldest file from which the log continues.
+    pub(crate) fn oldest_usable(&self, log: &Log) -> Option<StoredSnapshot> {
+        let purged = log.state().purged.map(|purged| purged.index);
+        let files = self.files();
+        files.iter().rfind(|it| it.last_index() >= purged).cloned()
     }
 
     /// Writes a file, synced and read back; `fill` pushes the rows.

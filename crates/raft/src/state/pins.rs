@@ -2,12 +2,14 @@
 //!
 //! Recycling and compaction treat pinned bodies as live ones. Unlike a hold (see `snapshot/hold`), a pin delays nothing else, so it needs no
 //! limit. It is taken under the lock of the state that last had the bodies, so whoever looks for dead files under that lock misses none.
+//!
+//! The pages of a snapshot file are pinned, too: apply reads pages, so a start from that file needs those that have died since.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use ticketrail_core::{BodyRef, Located};
+use ticketrail_core::{BodyRef, Located, PageRef};
 
 /// All pins of a replica.
 #[derive(Default)]
@@ -17,6 +19,8 @@ pub(crate) struct Pins(Mutex<Table>);
 struct Table {
     made: u64,
     pins: BTreeMap<u64, Pin>,
+    /// In the order of the log.
+    pages: Arc<[PageRef]>,
 }
 
 struct Pin {
@@ -50,20 +54,36 @@ impl Pins {
         Pinned { messages, pin }
     }
 
+    /// Replaces the pinned pages.
+    pub(crate) fn pin_pages(&self, mut pages: Vec<PageRef>) {
+        pages.sort_unstable_by_key(PageRef::body);
+        self.lock().pages = pages.into();
+    }
+
+    /// The pinned pages, in the order of the log.
+    pub(crate) fn pages(&self) -> Arc<[PageRef]> {
+        Arc::clone(&self.lock().pages)
+    }
+
     /// Whether a pinned body may be in the entries `first..=last`.
     pub(crate) fn any_in(&self, first: u64, last: u64) -> bool {
         let overlaps = |pin: &Pin| *pin.indexes.start() <= last && first <= *pin.indexes.end();
-        self.lock().pins.values().any(overlaps)
+        let Table { pins, pages, .. } = &*self.lock();
+        let next_page = pages.get(pages.partition_point(|page| page.index < first));
+        pins.values().any(overlaps) || next_page.is_some_and(|page| page.index <= last)
     }
 
     /// Calls `each` with every pinned body. The table is not locked meanwhile, since apply may need it.
     pub(crate) fn each_body(&self, each: impl FnMut(BodyRef)) {
         let messages = |pin: &Pin| Arc::clone(&pin.messages);
         let all: Vec<_> = self.lock().pins.values().map(messages).collect();
-        all.iter().flat_map(|one| bodies_of(one)).for_each(each);
+        let (messages, pages) = (all.iter().flat_map(|one| bodies_of(one)), self.pages());
+        messages
+            .chain(pages.iter().map(PageRef::body))
+            .for_each(each);
     }
 
-    /// Breaks all pins, because a snapshot brings only the bodies of its own state.
+    /// Breaks the pins of messages, because a snapshot brings only the bodies of its own state.
     pub(crate) fn break_all(&self) {
         self.lock().pins.clear();
     }

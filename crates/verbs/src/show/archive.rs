@@ -23,7 +23,9 @@ pub(crate) fn settings(status: &ArchiveStatus) -> [String; 2] {
             about(status.restore_point_interval.as_ref()),
             about(settings.keep_restore_points.as_ref())
         ),
-        format!("the oldest messages of streams leave the disks beyond {local}"),
+        format!(
+            "the oldest messages of streams leave the disks beyond {local}, except for the newest part of the log"
+        ),
     ]
 }
 

@@ -1,8 +1,8 @@
 //! What clients of RabbitMQ need, with any values in any field.
 
-use ticketrail_core::KeyHash;
 use ticketrail_core::SessionId;
 use ticketrail_core::command::{Command, Declare, Fetch, QueueDeclaration};
+use ticketrail_core::{KeyHash, Offset};
 
 use super::super::dice::Dice;
 use super::labels::creation;
@@ -28,15 +28,14 @@ pub(super) fn change(dice: &mut Dice, command: &mut Command) {
         Command::SetPrefetch(c) => {
             let (session, owner) = (c.session, c.owner);
             let count = *dice.pick(&[0, 0, 1, 3, 300]);
-            let offsets = (0..count)
-                .map(|_| ticketrail_core::Offset(number(dice)))
-                .collect();
+            let offsets = (0..count).map(|_| Offset(number(dice))).collect();
             *command = Command::Fetch(Fetch {
                 session,
                 owner,
                 offsets,
             });
         }
+        Command::Receive(c) => c.offsets = Vec::from_iter(dice.maybe(4, number).map(Offset)),
         Command::DeleteQueue(c) => (c.if_unused, c.ignores_leased) = (coin(dice), coin(dice)),
         Command::DeleteExchange(c) => c.with_sources = coin(dice),
         Command::CreateExchange(c) => {

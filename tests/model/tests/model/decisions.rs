@@ -28,7 +28,7 @@ fn messages(command: &Command) -> usize {
     let runs = command.publish().into_iter().flat_map(|c| &c.runs);
     let others = usize::from(matches!(
         command,
-        Command::SettleWithOutput(_) | Command::Produce(_)
+        Command::SettleWithOutput(_) | Command::Produce(_) | Command::PageIndex(_)
     ));
     runs.map(|run| run.count as usize).sum::<usize>() + others
 }

@@ -107,6 +107,12 @@ impl Partitions {
 }
 
 impl Messages {
+    /// If a page has the piece of a partition's offset: where that page begins in the stream.
+    pub(crate) fn page_begin(&self, partition: u32, offset: u64) -> Option<Offset> {
+        let (_, chunk) = self.partitions().chunks_from(partition, offset).next()?;
+        chunk.paged_from().filter(|_| offset < chunk.last.offset)
+    }
+
     /// Where a partition's chunks end that have no message from an offset of the stream on.
     pub(crate) fn chunks_end_before(&self, partition: u32, at: Offset) -> u64 {
         let (chunks, mut first, mut end) =

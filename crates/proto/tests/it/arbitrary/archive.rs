@@ -2,8 +2,8 @@
 
 use proptest::prelude::*;
 use ticketrail_core::archive::{ArchiveId, ObjectKey, PackObject, PackRow};
-use ticketrail_core::command::{ArchiveStep, ChangeArchive, SetPack};
-use ticketrail_core::{Command, Row, RowKey};
+use ticketrail_core::command::{ArchiveStep, ChangeArchive, PageIndex, SetPack};
+use ticketrail_core::{Command, PageKey, PageKind, QueueId, Row, RowKey};
 
 fn object() -> impl Strategy<Value = PackObject> {
     any::<([u64; 3], [u32; 2])>().prop_map(
@@ -25,6 +25,27 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
         );
         Command::ChangeArchive(ChangeArchive { id, step }.into())
     })
+}
+
+/// A page of a stream's index, and its body.
+pub(crate) fn page() -> BoxedStrategy<(Command, Vec<Vec<u8>>)> {
+    let kind = prop_oneof![
+        Just(PageKind::Runs),
+        Just(PageKind::Keys),
+        any::<u32>().prop_map(PageKind::Pieces)
+    ];
+    let parts = (kind, any::<([u64; 4], u32, Vec<u8>)>());
+    let page = parts.prop_map(|(kind, ([stream, first, end, checksum], bytes, body))| {
+        let command = PageIndex {
+            stream: QueueId(stream),
+            page: PageKey { kind, first },
+            end,
+            checksum,
+            bytes,
+        };
+        (Command::PageIndex(command), vec![body])
+    });
+    page.boxed()
 }
 
 pub(super) fn row_key() -> impl Strategy<Value = RowKey> {
