@@ -1,6 +1,7 @@
 //! Edge cases of consumer groups: names, waking, seeks, times to live and deletion. Dead letters are tested in `group_letters`.
 
 use std::format;
+use std::sync::Arc;
 use std::vec;
 use std::vec::Vec;
 
@@ -245,6 +246,38 @@ fn a_seek_of_many_leases_counts_at_once_and_grants_nothing_until_it_is_done() {
     catch_up(&mut script);
     assert_eq!(script.events, ["q2 sought", "s1 gets 10-899@901 x1"]);
     assert_eq!(script.queue(&of_s("g")).counters.skipped, 10);
+}
+
+#[test]
+fn a_state_is_restored_while_a_seek_replays_pages_behind_a_pending_message() {
+    struct Only(PageContents);
+    impl PageSource for Only {
+        fn read(&self, page: &PageRef) -> Arc<Page> {
+            Arc::new(Page::new(self.0.clone(), page).unwrap())
+        }
+    }
+    let (mut script, group) = (Script::with_stream(for_ever(), &["g"]), of_s("g"));
+    let many = 2 * limits::SWEPT_PER_ENTRY_MAX as u32;
+    for count in (0..400).map(|k| 1 + k % 2).chain([many]) {
+        script.run(publish("s", count));
+    }
+    let (pending, nack) = (
+        script.receive(&group, 1, "first"),
+        SettleKind::Nack { delay_ms: None },
+    );
+    script.work(&group, 599, ACK, "");
+    script.work(&group, many, nack, "");
+    script.run(settle_because(&pending, nack, ""));
+    let first = script.state.find_page(PageCursor::default(), 1, u64::MAX);
+    let second = script.state.find_page(first.unwrap().next, 1, u64::MAX);
+    let (page, contents) = second.unwrap().found.unwrap();
+    script
+        .state
+        .read_pages_from(&(Arc::new(Only(contents)) as _));
+    assert_eq!(script.run(Command::PageIndex(page)), Outcome::Done);
+    script.run(Command::SeekGroup(seek_of("g", 1, true)));
+    assert!(catch_up(&mut script) > 0);
+    assert_eq!(script.counts(&group)[0], u64::from(600 + many));
 }
 
 #[test]

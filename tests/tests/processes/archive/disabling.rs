@@ -35,8 +35,15 @@ async fn a_node_that_has_its_messages_back_keeps_them_through_a_snapshot() {
 
     // Node 3 lacks messages, so node 1 waits for another source.
     site.cluster.kill(2);
+    let applied = site.cluster.view(1).await.unwrap().applied_index;
     site.cluster.spawn(3);
-    site.status(3).await;
+    until("node 3 to catch up", secs(60), async || {
+        let own = site.cluster.view(3).await.map(|it| it.applied_index);
+        matches!(own, Ok(own) if own >= applied)
+            .then_some(())
+            .ok_or(own)
+    })
+    .await;
     replace_state(&site, 1);
     site.cluster.says(1, "is being disabled").await;
     site.cluster.spawn(2);
