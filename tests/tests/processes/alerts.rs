@@ -247,8 +247,9 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
     troubles::of_nodes(&mut watch).await;
     troubles::of_clocks_and_disks(&mut watch).await;
     troubles::of_states(&mut watch).await;
-    troubles::of_backups_and_certificates(&mut watch).await;
     troubles::of_the_archive(&mut watch).await;
+    // Last, since it deletes the nodes' certificates when it returns.
+    troubles::of_backups_and_certificates(&mut watch).await;
 
     let fired: BTreeSet<&str> = watch
         .phases
