@@ -101,13 +101,19 @@ async fn what_people_made_is_neither_hidden_nor_deleted(shop: &Shop) {
         ..ApplyTopologyRequest::default()
     };
     alike.apply_topology(copy).await.unwrap();
-    let played = console.get("live", &json!({})).event(|look| {
-        let played = |namespace, queue| Some(queue_in(&look, namespace, queue)?["played"].clone());
-        Some([
-            played(name, "errors")?,
-            played(name, "mine")?,
-            played("playground-00000000", "errors")?,
-        ])
+    // The first event may be older than these queues, and later ones have only changes.
+    let wanted = [
+        (name, "errors"),
+        (name, "mine"),
+        ("playground-00000000", "errors"),
+    ];
+    let mut seen = [None, None, None];
+    let played: Vec<_> = console.get("live", &json!({})).event(|look| {
+        for (seen, (namespace, queue)) in seen.iter_mut().zip(wanted) {
+            *seen = queue_in(&look, namespace, queue).or(seen.take());
+        }
+        let played = seen.iter().map(|it| Some(it.as_ref()?["played"].clone()));
+        played.collect()
     });
     assert_eq!(played, [true, false, false]);
 
