@@ -88,7 +88,7 @@ def test_kafka_and_redis_read_the_archive_and_skip_nothing_while_it_is_away(new_
 
 @pytest.fixture
 def archived(new_cluster, tmp_path):
-    """A node that is yet to start, and has the stream `events` only in its archive. Its group `readers` is at the end."""
+    """A stopped node that has the stream `events` only in its archive. Its group `readers` is at the end."""
     store, cluster = buckets.Folder(tmp_path), new_cluster()
     (node,) = cluster.nodes
     client = redis.Redis(node.host, node.redis_port, retry=Retry(NoBackoff(), 0), socket_timeout=10)

@@ -1,4 +1,4 @@
-"""With an archive, the index of old messages leaves the memory. Every protocol still reads them, also after a restore."""
+"""With an archive, the index of old messages leaves the memory. Clients still read them, also after a restore."""
 
 import shutil
 
