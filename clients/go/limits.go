@@ -55,8 +55,8 @@ const (
 	namesToldMax = 8
 )
 
-// A file with a token or a password: above the longest password in UTF-16.
-const secretFileBytesMax = 4096
+// A file with a token or a password: above the longest JWT in UTF-16.
+const secretFileBytesMax = 32 << 10
 
 // The file of a token that has ended may take so long to get the new one.
 const rotationMax = 5 * time.Second

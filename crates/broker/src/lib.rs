@@ -91,7 +91,7 @@ pub use access::scram::hash::ScramHash;
 pub use access::scram::{ScramChallenge, ScramProof};
 pub use access::signing_key::SigningKey;
 pub use access::source::Source;
-pub use access::token::{TokenHash, has_token_prefix, secret_id};
+pub use access::token::{TokenHash, secret_id};
 pub use access::{Caller, Resource, is_same_secret};
 pub use bodies::ARCHIVE_KEY;
 pub use broker::backup::Export;

@@ -104,6 +104,12 @@ async fn console(config: &ServerConfig) -> Result<Option<Console>> {
     if let Some(certificates) = certificates {
         console = console.with_certificates(certificates.clone());
     }
+    if let Some(oidc) = &config.users.oidc {
+        console = console
+            .with_providers(oidc.path().to_owned())
+            .await
+            .map_err(wrong)?;
+    }
     if config.users.admin_socket {
         let socket = format!("unix:{}", config.data_dir.join("admin.sock").display());
         console = console.recording_with(vec![ClientOptions::new().connect_lazy(socket)?]);

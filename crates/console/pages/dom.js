@@ -175,7 +175,7 @@ export function remember(values) {
 }
 
 /** @param {unknown} error */
-function failure(error) {
+export function failure(error) {
   return h("span", { class: "bad" }, error instanceof Error ? error.message : String(error));
 }
 

@@ -1,8 +1,11 @@
-// The login: a user with a password, or a token. The secret goes to the console once, and no page keeps it.
+// The login: at a provider of single sign-on, by a user with a password, or by a token. The secret goes to the console once, and no page keeps it.
 
-import { field, form, h } from "./dom.js";
+import { action, failure, field, fill, form, h } from "./dom.js";
 import { me } from "./rights.js";
-import { post } from "./server.js";
+import { post, read } from "./server.js";
+
+/** The page to open after a single sign-on, in the tab's storage. */
+const RETURN_TO = "after-login";
 
 /** @returns {import("./app.js").Page} */
 export function loginPage() {
@@ -20,11 +23,37 @@ function forms() {
   return [
     // The console sees only the connection from the proxy.
     !isSecureContext && h("p", { class: "bad" }, "The connection to the proxy is not encrypted, so others could read your password. Configure the proxy to serve HTTPS."),
+    singleSignOn(),
     form(() => logIn({ user: user.value, password: password.value }), field("User", user), field("Password", password), submit("Log in with the password", "primary")),
     h("h2", {}, "Or with a token"),
     form(() => logIn({ token: token.value }), field("Token", token), submit("Log in with the token", null)),
     h("p", { class: "note" }, "An administrator gives you a password with ", h("code", {}, "ticketrail user password NAME"), "."),
   ];
+}
+
+/** A button for each provider. Also finishes the login with which a provider has sent the browser back. */
+function singleSignOn() {
+  const buttons = h("p", { class: "providers" });
+  const said = h("p", { role: "status" });
+  const failed = (/** @type {unknown} */ error) => fill(said, failure(error));
+  const begin = async (/** @type {string} */ provider) => {
+    const { url } = await post("login/begin", { provider });
+    if (location.pathname !== "/login") sessionStorage.setItem(RETURN_TO, location.href);
+    location.assign(url);
+  };
+  const button = (/** @type {string} */ provider) => [action(`Log in with ${provider}`, () => begin(provider), { class: "primary" }), " "];
+  fetch("/api/login/providers").then(read).then(({ providers }) => fill(buttons, providers.map(button)), failed);
+  const query = location.search;
+  if (location.pathname === "/login" && /[?&](code|error)=/.test(query)) {
+    history.replaceState(null, "", "/login");
+    fill(said, "Logging in…");
+    post("login/finish", { query }).then(() => {
+      const page = sessionStorage.getItem(RETURN_TO) ?? "/";
+      sessionStorage.removeItem(RETURN_TO);
+      location.replace(page);
+    }, failed);
+  }
+  return h("div", {}, buttons, said);
 }
 
 /** @param {object} secret */

@@ -34,11 +34,13 @@ mod shared;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::middleware::from_fn_with_state;
 use ticketrail_client::Client;
+use ticketrail_oidc::CodeFlow;
 use ticketrail_tls::Certificates;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -76,6 +78,7 @@ pub struct Console {
     token: Option<String>,
     lends_login: bool,
     certificates: Option<Certificates>,
+    providers: Option<(PathBuf, Vec<CodeFlow>)>,
     nodes: Option<mpsc::Sender<NodeOrder>>,
     client: Client,
     recorders: Vec<Client>,
@@ -109,6 +112,7 @@ impl Console {
             token: (!is_local || lends_login).then(http::credentials::fresh_token),
             lends_login,
             certificates: None,
+            providers: None,
             listener,
             listen,
             nodes: options.nodes,
@@ -139,6 +143,18 @@ impl Console {
             certificates: Some(certificates),
             ..self
         }
+    }
+
+    /// Offers single sign-on at the providers of this file, which is read again for each login.
+    ///
+    /// # Errors
+    /// The file has a mistake.
+    pub async fn with_providers(self, file: PathBuf) -> io::Result<Self> {
+        let flows = CodeFlow::all_in(file.clone()).await;
+        Ok(Self {
+            providers: Some((file, flows.map_err(io::Error::other)?)),
+            ..self
+        })
     }
 
     /// What to open in a browser. A console that listens on all addresses gives the loopback one, and has a [`hint`](Self::hint).
@@ -190,8 +206,13 @@ impl Console {
             record: Mutex::default(),
             nodes: self.nodes,
         });
-        let (logins, requires_tls) = Logins::new(self.client, Arc::clone(&console), suffix.clone())
-            .map_err(io::Error::other)?;
+        let (logins, requires_tls) = Logins::new(
+            self.client,
+            Arc::clone(&console),
+            suffix.clone(),
+            self.providers,
+        )
+        .map_err(io::Error::other)?;
         let logins = Arc::new(logins);
         let gate = Arc::new(Gate {
             guard: Guard::new(self.token, suffix),

@@ -2,23 +2,26 @@
 //!
 //! `SaslHandshake` is [`Login::begin`]. Each token is a [`Login::step`]: it comes in `SaslAuthenticate`, or as a bare frame after
 //! version 0 of the handshake. A connection without SASL is the user of its certificate, or `anonymous`.
+//!
+//! A login with a JWT has a lifetime, before whose end the client repeats the exchange with a new token (KIP-368).
 
 mod tokens;
 
 use std::time::Duration;
 
-use ticketrail_broker::{CallKind, Credentials, ScramHash, ScramProof};
+use ticketrail_broker::{CallKind, Caller, Credentials, ScramHash, ScramProof};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_gateway::{Call, Gateway, Route};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use self::tokens::{Challenged, ClientFirst, Malformed, Plain};
+use self::tokens::{Challenged, ClientFirst, Malformed, Secret};
 
 /// The names of the mechanisms, for the answer to `SaslHandshake`.
-pub(crate) const MECHANISMS: [&str; 3] = [PLAIN, SCRAM_SHA_256, SCRAM_SHA_512];
+pub(crate) const MECHANISMS: [&str; 4] = [PLAIN, SCRAM_SHA_256, SCRAM_SHA_512, OAUTHBEARER];
 const PLAIN: &str = "PLAIN";
+const OAUTHBEARER: &str = "OAUTHBEARER";
 const SCRAM_SHA_256: &str = "SCRAM-SHA-256";
 const SCRAM_SHA_512: &str = "SCRAM-SHA-512";
 
@@ -27,16 +30,22 @@ const STEP_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// How far a connection has come with its login. It has no `Debug`, since it holds secrets.
 #[derive(Default)]
-pub(crate) struct Login(State);
+pub(crate) struct Login {
+    state: State,
+    /// The first JWT and its caller, which later exchanges renew.
+    jwt: Option<(Secret, Caller)>,
+}
 
 #[derive(Default)]
 enum State {
     #[default]
     WithoutSasl,
-    AwaitsPlain,
+    /// The only token of PLAIN or OAUTHBEARER, which this function reads.
+    AwaitsSecret(fn(&[u8]) -> Result<Secret, Malformed>),
     AwaitsClientFirst(ScramHash),
     AwaitsClientFinal(ScramHash, Challenged),
-    Plain(Plain),
+    Secret(Secret),
+    Jwt,
     Scram(ScramProof),
     Failed,
 }
@@ -55,16 +64,15 @@ pub(crate) enum Refusal {
 }
 
 impl Login {
-    /// Begins the exchange of a mechanism. A connection logs in once, since its session has no lifetime.
+    /// Begins the exchange of a mechanism. Only a login with a JWT can be repeated.
     pub(crate) fn begin(&mut self, mechanism: &str) -> Result<(), Refusal> {
-        let State::WithoutSasl = self.take() else {
-            return Err(Refusal::OutOfOrder);
-        };
-        self.0 = match mechanism {
-            PLAIN => State::AwaitsPlain,
-            SCRAM_SHA_256 => State::AwaitsClientFirst(ScramHash::Sha256),
-            SCRAM_SHA_512 => State::AwaitsClientFirst(ScramHash::Sha512),
-            _ => return Err(Refusal::UnsupportedMechanism),
+        self.state = match (self.take(), mechanism) {
+            (State::WithoutSasl | State::Jwt, PLAIN) => State::AwaitsSecret(Secret::plain),
+            (State::WithoutSasl | State::Jwt, OAUTHBEARER) => State::AwaitsSecret(Secret::bearer),
+            (State::WithoutSasl, SCRAM_SHA_256) => State::AwaitsClientFirst(ScramHash::Sha256),
+            (State::WithoutSasl, SCRAM_SHA_512) => State::AwaitsClientFirst(ScramHash::Sha512),
+            (State::WithoutSasl, _) => return Err(Refusal::UnsupportedMechanism),
+            _ => return Err(Refusal::OutOfOrder),
         };
         Ok(())
     }
@@ -77,10 +85,9 @@ impl Login {
         token: &[u8],
     ) -> Result<Vec<u8>, Refusal> {
         let (next, answer) = match self.take() {
-            State::AwaitsPlain => {
-                let plain = Plain::read(token)?;
-                log_in(gateway, connection, plain.credentials()).await?;
-                (State::Plain(plain), String::new())
+            State::AwaitsSecret(read) => {
+                let accepted = self.accept(gateway, connection, read(token)?);
+                (accepted.await?, String::new())
             }
             State::AwaitsClientFirst(hash) => {
                 let (first, call) = (ClientFirst::read(token)?, call(Credentials::None));
@@ -99,23 +106,48 @@ impl Login {
             }
             _ => return Err(Refusal::OutOfOrder),
         };
-        self.0 = next;
+        self.state = next;
         Ok(answer.into_bytes())
+    }
+
+    /// When the login's JWT expires; `None` for any other login.
+    pub(crate) fn jwt_expiry(&self) -> Option<Instant> {
+        self.jwt.as_ref()?.1.jwt_expiry()
     }
 
     /// What a call presents to [`Gateway::admit`]. `None` while the exchange is incomplete, when no other call may be served.
     pub(crate) fn credentials(&self) -> Option<Credentials<'_>> {
-        match &self.0 {
+        match &self.state {
             State::WithoutSasl => Some(Credentials::None),
-            State::Plain(plain) => Some(plain.credentials()),
+            State::Secret(secret) => Some(secret.credentials()),
+            State::Jwt => self.jwt.as_ref().map(|(first, _)| first.credentials()),
             State::Scram(proof) => Some(Credentials::Scram(proof)),
             _ => None,
         }
     }
 
+    async fn accept(
+        &mut self,
+        gateway: &Gateway,
+        connection: &Connection,
+        secret: Secret,
+    ) -> Result<State, Problem> {
+        if let Some((_, caller)) = &self.jwt {
+            let deadline = Instant::now() + STEP_WAIT_MAX;
+            caller.renew(&secret.text, deadline).await?;
+            return Ok(State::Jwt);
+        }
+        let caller = log_in(gateway, connection, secret.credentials()).await?;
+        if caller.jwt_expiry().is_none() {
+            return Ok(State::Secret(secret));
+        }
+        self.jwt = Some((secret, caller));
+        Ok(State::Jwt)
+    }
+
     /// Leaves the login failed, so that a step that returns early or is cancelled lets nobody in.
     fn take(&mut self) -> State {
-        std::mem::replace(&mut self.0, State::Failed)
+        std::mem::replace(&mut self.state, State::Failed)
     }
 }
 
@@ -132,10 +164,10 @@ async fn log_in(
     gateway: &Gateway,
     connection: &Connection,
     credentials: Credentials<'_>,
-) -> Result<(), Problem> {
+) -> Result<Caller, Problem> {
     let call = call(credentials);
     let admitted = patiently_for(STEP_WAIT_MAX, |_| gateway.admit(connection, &call));
-    admitted.await.map(drop)
+    Ok(admitted.await?.broker.caller().clone())
 }
 
 /// Words the remedy for a missing login or missing TLS in the settings of Kafka's clients. Any other problem stays as it is.
@@ -146,7 +178,7 @@ pub(crate) fn with_client_settings(problem: Problem) -> Problem {
              client the certificate of the cluster's CA, which its operator has"
         }
         (_, Some("unencrypted")) => {
-            "PLAIN sent a token or password over a connection that is not encrypted, and is refused; others may have read it, so \
+            "SASL sent a token or password over a connection that is not encrypted, and is refused; others may have read it, so \
              change it now. Then set `security.protocol` to SASL_SSL, or `sasl.mechanism` to SCRAM-SHA-256 or SCRAM-SHA-512"
         }
         _ => {

@@ -268,6 +268,13 @@ pub fn right(right: core::Right) -> v1::Right {
     }
 }
 
+/// The right that has this number in the public API.
+#[must_use]
+pub fn right_of(number: i32) -> Option<core::Right> {
+    let mut all = core::Right::ALL.into_iter();
+    all.find(|one| i32::from(right(*one)) == number)
+}
+
 /// The id of a secret: 16 hexadecimal digits.
 #[must_use]
 pub fn secret_id(id: core::SecretId) -> String {
@@ -280,6 +287,7 @@ fn secret(secret: &core::Secret) -> v1::Secret {
         core::SecretKind::PASSWORD => v1::SecretKind::Password,
         core::SecretKind::CERTIFICATE => v1::SecretKind::Certificate,
         core::SecretKind::ACCESS_KEY => v1::SecretKind::AccessKey,
+        core::SecretKind::OIDC => v1::SecretKind::Oidc,
         _ => v1::SecretKind::Unspecified,
     };
     let key = access_key::Verifier::of(secret);

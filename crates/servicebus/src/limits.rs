@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// The tokens of a connection, and the size of one.
 pub(crate) const CBS_TOKENS_MAX: usize = 1_000;
-pub(crate) const CBS_TOKEN_BYTES_MAX: usize = 8 << 10;
+pub(crate) const CBS_TOKEN_BYTES_MAX: usize = 16 << 10;
 /// How often links are checked for an expired token.
 pub(crate) const TOKEN_CHECK_EVERY: Duration = Duration::from_secs(1);
 /// The memory of a request, beside its bytes.

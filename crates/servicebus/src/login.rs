@@ -6,10 +6,11 @@ use hmac::{Hmac, Mac as _};
 use percent_encoding::percent_decode_str;
 use sha2::Sha256;
 use ticketrail_azure::path_of;
-use ticketrail_broker::{Credentials, Signature};
+use ticketrail_broker::{Caller, Credentials, Signature};
 use ticketrail_destinations::{Connect, now_ms};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::access_key::parse_id;
+use tokio::time::Instant;
 
 use crate::error::{Result, UNAUTHORIZED};
 use crate::limits::CBS_TOKEN_BYTES_MAX;
@@ -115,6 +116,14 @@ impl Grant {
                 Err(UNAUTHORIZED.because("the shared access signature is for another entity"))
             }
             _ => Ok(grant),
+        }
+    }
+
+    /// Lets it expire with its caller's JWT, which ends only the links of its own entity.
+    pub(crate) fn expire_with(&mut self, caller: &Caller) {
+        if let Some(expiry) = caller.jwt_expiry() {
+            let left = expiry.saturating_duration_since(Instant::now());
+            self.expires_at_ms = now_ms().saturating_add(left.as_millis() as i64);
         }
     }
 

@@ -70,11 +70,11 @@ def empty_namespace(channel: grpc.Channel, namespace: str = "default") -> None:
 
 
 class Node(Server):
-    """One node. A change of `config`, `flags` or `env` applies from its next start."""
+    """One node. A change of `program`, `config`, `flags` or `env` applies from its next start."""
 
     def __init__(self, folder: Path, node_id: int, config: str, flags: Sequence[str], env: Mapping[str, str]) -> None:
         super().__init__(folder)
-        self.id, self.config = node_id, config
+        self.id, self.config, self.program = node_id, config, ""
         self.env = {**NODE_ENV, "TICKETRAIL_WORKER_THREADS": worker_threads(node_id), **env}
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
         self.kafka_port, self.redis_port, self.sqs_port = (self.reserve_port() for _ in range(3))
@@ -100,7 +100,8 @@ class Node(Server):
         """Starts it without waiting."""
         file = self.folder / "node.toml"
         file.write_text(self.config)
-        self.process = self._spawn([program(), "serve", f"--config={file}", *self.flags], os.environ | self.env)
+        command = [self.program or program(), "serve", f"--config={file}", *self.flags]
+        self.process = self._spawn(command, os.environ | self.env)
 
     def start(self) -> None:
         """Starts it again, and returns when it serves. That needs a majority."""

@@ -165,7 +165,7 @@ def test_nothing_is_served_before_the_login_is_complete(secure):
     assert not is_served(half_way) and not is_served(secure())
     assert send(secure(), "\0ops\0wrong").error_code == Error.ILLEGAL_SASL_STATE
     answer = secure().call("SaslHandshake", mechanism="GSSAPI")
-    assert (answer.error_code, answer.mechanisms) == (Error.UNSUPPORTED_SASL_MECHANISM, MECHANISMS)
+    assert (answer.error_code, answer.mechanisms) == (Error.UNSUPPORTED_SASL_MECHANISM, [*MECHANISMS, "OAUTHBEARER"])
 
 
 def test_the_first_version_of_the_handshake_is_followed_by_bare_tokens(closed, secure):

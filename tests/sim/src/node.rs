@@ -351,6 +351,7 @@ impl SimNode {
             voters: options.nodes as usize,
             first_admin: None,
             signing_key: None,
+            oidc: None,
             admission: AdmissionConfig {
                 publish_bytes_max: WAITING_BYTES_MAX,
                 connection_bytes_max: WAITING_BYTES_MAX,

@@ -22,7 +22,7 @@ from ticketrail.errors import InvalidLogin
 if TYPE_CHECKING:
     import ssl
 
-SECRET_FILE_BYTES_MAX = 4096  # above the longest password in UTF-16
+SECRET_FILE_BYTES_MAX = 32 << 10  # above the longest JWT in UTF-16
 RENEWAL_WAIT_S = 5  # for a file to get the secret that replaces an ended one
 RENEWAL_POLL_S = 0.05
 PAIR_FAULTS = {

@@ -13,7 +13,7 @@ use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
 use futures::future::BoxFuture;
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryFutureExt};
 use ticketrail_broker::{Blocked, WhenWoken};
 use ticketrail_gateway::listen::{Dismissal, Incoming, Opening, SlowReaders};
 use ticketrail_gateway::{Gateway, Protocol};
@@ -27,7 +27,7 @@ use crate::channel::COUNTED_METHODS;
 use crate::exception::{Code, Exception};
 use crate::limits;
 use crate::shared::{Neighbours, Shared, metric_name};
-use crate::wire::method::{ConnectionBlocked, ConnectionUnblocked, ConnectionUpdateSecretOk};
+use crate::wire::method::{ConnectionBlocked, ConnectionUnblocked};
 use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortString};
 
 /// The protocol's name in the list of clients.
@@ -122,7 +122,7 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
         socket: &mut socket,
         channels: Channels::new(shared),
         blocked: gateway.admission().blocked(),
-        is_anonymous: shared.caller.is_anonymous(),
+        renewal: None,
         was_blocked: false,
     };
     let mut interrupted = WhenWoken::new(watch_node(&opened));
@@ -186,7 +186,8 @@ struct Connection<'a> {
     socket: &'a mut Socket,
     channels: Channels<'a>,
     blocked: watch::Receiver<Option<Blocked>>,
-    is_anonymous: bool,
+    /// A `connection.update-secret` that is being checked.
+    renewal: Option<BoxFuture<'a, Result<(), Exception>>>,
     was_blocked: bool,
 }
 
@@ -197,6 +198,10 @@ impl Connection<'_> {
             let blocked = *self.blocked.borrow();
             let is_full = self.read(blocked.is_some(), cx)?.is_ready();
             self.tell_blocked(blocked);
+            if let Some(Poll::Ready(renewed)) = self.renewal.as_mut().map(|it| it.poll_unpin(cx)) {
+                self.renewal = None;
+                renewed?;
+            }
             _ = self.channels.poll(cx)?;
             self.tell_blocked(blocked);
             self.write(cx)?;
@@ -322,22 +327,17 @@ impl Connection<'_> {
     }
 
     /// Takes a frame of channel 0.
-    fn take_own(&self, payload: &Payload) -> Result<(), End> {
+    fn take_own(&mut self, payload: &Payload) -> Result<(), End> {
         let exception = match payload {
             Payload::Heartbeat => return Ok(()),
             Payload::Method(Method::ConnectionClose(_)) => return Err(End::Closed),
-            // Any password fits such a login, so the new one does, too.
-            Payload::Method(Method::ConnectionUpdateSecret(_)) if self.is_anonymous => {
-                self.shared.output.send(
-                    0,
-                    Method::ConnectionUpdateSecretOk(ConnectionUpdateSecretOk {}),
-                );
+            Payload::Method(method @ Method::ConnectionUpdateSecret(update))
+                if self.renewal.is_none() =>
+            {
+                let (ids, secret) = (method.ids(), update.new_secret.0.clone());
+                let renewal = self.shared.update_secret(secret);
+                self.renewal = Some(renewal.map_err(move |it| it.caused_by(ids)).boxed());
                 return Ok(());
-            }
-            Payload::Method(method @ Method::ConnectionUpdateSecret(_)) => {
-                let text =
-                    "connection.update-secret is not supported; connect again with the new secret";
-                Exception::new(Code::NotImplemented, text).caused_by(method.ids())
             }
             Payload::Method(method) => {
                 let text = format!(

@@ -7,18 +7,22 @@ mod output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use bytes::Bytes;
 use ticketrail_broker::{Bound, CallKind, Caller, Holder, Holding};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Admitted, Call, Gateway};
 use ticketrail_proto::peer::OpenConnection;
+use tokio::time::Instant;
 
 pub(crate) use self::gauge::{Counted, Gauge, Neighbours, QuotaWaits};
 pub(crate) use self::login::{Login, MECHANISMS};
 pub(crate) use self::output::Output;
-use crate::exception::Exception;
-use crate::limits::REQUEST_OVERHEAD_BYTES;
+use crate::exception::{Code, Exception};
+use crate::limits::{CALL_WAIT_MAX, REQUEST_OVERHEAD_BYTES};
 use crate::topology::Topology;
+use crate::wire::Method;
+use crate::wire::method::ConnectionUpdateSecretOk;
 
 /// An open connection, as its channels see it.
 pub(crate) struct Shared {
@@ -62,6 +66,24 @@ impl Shared {
         // Programs keep pools of idle channels, and a worker must be able to publish its result while the node stops.
         call.slot.take_if(|_| kind == CallKind::PublishStream);
         Ok(self.gateway.admit(&self.connection, &call).await?)
+    }
+
+    /// Serves `connection.update-secret`, which renews a JWT. Any password fits an anonymous login, so a new one does, too.
+    pub(crate) async fn update_secret(&self, secret: Bytes) -> Result<(), Exception> {
+        if self.caller.jwt_expiry().is_some() {
+            let token = String::from_utf8_lossy(&secret);
+            let deadline = Instant::now() + CALL_WAIT_MAX;
+            let renewed = self.caller.renew(&token, deadline).await;
+            renewed
+                .map_err(|problem| Exception::from(problem).with_code(Code::ConnectionForced))?;
+        } else if !self.caller.is_anonymous() {
+            let text =
+                "connection.update-secret renews only a JWT; connect again with the new secret";
+            return Err(Exception::new(Code::NotImplemented, text));
+        }
+        let done = Method::ConnectionUpdateSecretOk(ConnectionUpdateSecretOk {});
+        self.output.send(0, done);
+        Ok(())
     }
 
     /// For whom the node's caps count what this connection holds.

@@ -18684,6 +18684,9 @@ pub enum SecretKind {
     /// A key with which AWS SDKs sign their requests to the SQS port. It works with no other protocol.
     /// Since release 0.4.0.
     AccessKey = 4,
+    /// An identity at an OpenID Connect provider. A node adds it at that identity's first login.
+    /// Since release 0.5.0.
+    Oidc = 5,
 }
 impl SecretKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -18697,6 +18700,7 @@ impl SecretKind {
             Self::Password => "SECRET_KIND_PASSWORD",
             Self::Certificate => "SECRET_KIND_CERTIFICATE",
             Self::AccessKey => "SECRET_KIND_ACCESS_KEY",
+            Self::Oidc => "SECRET_KIND_OIDC",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -18707,6 +18711,7 @@ impl SecretKind {
             "SECRET_KIND_PASSWORD" => Some(Self::Password),
             "SECRET_KIND_CERTIFICATE" => Some(Self::Certificate),
             "SECRET_KIND_ACCESS_KEY" => Some(Self::AccessKey),
+            "SECRET_KIND_OIDC" => Some(Self::Oidc),
             _ => None,
         }
     }
@@ -18766,7 +18771,7 @@ pub mod user_service_client {
     /// password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
     /// its connection. A call with neither is made by the user `anonymous`, who has all permissions
     /// until they are revoked. A node refuses a password or token on an unencrypted connection, unless
-    /// that is on loopback.
+    /// that is on loopback. With single sign-on, the token may be a provider's JWT.
     ///
     /// Any call of any service may fail with these errors:
     ///
@@ -19288,7 +19293,7 @@ pub mod user_service_server {
     /// password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
     /// its connection. A call with neither is made by the user `anonymous`, who has all permissions
     /// until they are revoked. A node refuses a password or token on an unencrypted connection, unless
-    /// that is on loopback.
+    /// that is on loopback. With single sign-on, the token may be a provider's JWT.
     ///
     /// Any call of any service may fail with these errors:
     ///

@@ -1,22 +1,27 @@
 //! The user behind a call, and the checks of that user's rights.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
+use arc_swap::Guard;
 use futures::future::BoxFuture;
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
     Act, ExchangeId, NodeId, Right, SecretId, SecretKind, State, UserId, UserRow,
 };
+use ticketrail_oidc::Identity;
 use ticketrail_proto::access_key::Verifier;
 use ticketrail_proto::error::{Problem, RequiredRight};
+use tokio::time::Instant;
 
 use super::Access;
 use super::directory::{Account, AccountState, without_rights};
+use super::grant::Grant;
 use super::resource::Resource;
 use super::source::Source;
 use super::tallies::Recent;
 use crate::input::namespace::namespace_or_default;
+use crate::runtime::lock;
 
 /// A user who has logged in on a connection. Cheap to clone.
 ///
@@ -41,6 +46,8 @@ pub(crate) enum Proof {
 struct Login {
     access: Arc<Access>,
     account: Arc<Account>,
+    /// With a JWT, it takes the place of the account.
+    grant: Option<Arc<Grant>>,
     source: Arc<Source>,
     proof: Proof,
     user: UserId,
@@ -58,6 +65,7 @@ impl Caller {
         account: Arc<Account>,
         source: &Arc<Source>,
         proof: Proof,
+        identity: Option<Identity>,
     ) -> Self {
         let row = account.row();
         let mut namespace = None;
@@ -66,8 +74,15 @@ impl Caller {
             let secret = row.secrets.iter().find(|own| own.id == secret);
             namespace = secret.and_then(Verifier::of).map(|key| key.namespace);
         }
+        let grant = identity.map(|identity| Grant::new(&account, identity));
+        if let Some(grant) = &grant {
+            let mut grants = lock(&source.grants);
+            grants.retain(|it| it.strong_count() > 0);
+            grants.push(Arc::downgrade(grant));
+        }
         Self(Arc::new(Login {
             access: Arc::clone(access),
+            grant,
             account,
             source: Arc::clone(source),
             proof,
@@ -106,7 +121,7 @@ impl Caller {
     /// The caller's current user record. It has no permissions if the login is no longer valid.
     #[must_use]
     pub fn row(&self) -> Arc<UserRow> {
-        let current = self.0.account.current.load();
+        let current = self.current();
         match self.works(&current) {
             true => Arc::clone(&current.row),
             false => without_rights(&current.row),
@@ -142,7 +157,7 @@ impl Caller {
     pub fn is_up_to_date(&self) -> bool {
         match self.0.proof {
             Proof::Anonymous(revision) => revision == self.revision(),
-            Proof::Secret(..) => self.works(&self.0.account.current.load()),
+            Proof::Secret(..) => self.works(&self.current()),
             Proof::FirstToken(_) => false,
             Proof::Node(_) | Proof::Owner => true,
         }
@@ -174,7 +189,7 @@ impl Caller {
     /// Whether the caller may ask for the cluster's status: either its login is valid, or it is anonymous and has at least one right.
     #[must_use]
     pub fn is_let_in(&self) -> bool {
-        let (current, directory) = (self.0.account.current.load(), &self.0.access.directory);
+        let (current, directory) = (self.current(), &self.0.access.directory);
         match self.0.proof {
             Proof::Anonymous(_) => !current.row.permissions.is_empty(),
             Proof::FirstToken(secret) if directory.is_current() => {
@@ -197,7 +212,7 @@ impl Caller {
     /// An exchange that is bound to the caller's exclusive queue, although the caller has lost the right to consume it. A binding that
     /// somebody else made to an exchange that was never the caller's does not count.
     pub(crate) fn revoked_source(&self, namespace: &str, queue: &str) -> Option<String> {
-        let current = self.0.account.current.load_full();
+        let current = self.current();
         if current.revoked.is_empty() || current.is_admin {
             return None;
         }
@@ -322,12 +337,55 @@ impl Caller {
     /// Changes whenever this caller's rights may have changed.
     #[must_use]
     pub fn revision(&self) -> u64 {
-        self.0.access.directory.revision()
+        match &self.0.grant {
+            None => self.0.access.directory.revision(),
+            Some(grant) => grant.revision(&self.0.access),
+        }
     }
 
     /// Resolves when [`Self::revision`] is not `since`. Cancel safe.
     pub async fn changed(&self, since: u64) {
-        self.0.access.directory.changed(since).await;
+        match &self.0.grant {
+            None => self.0.access.directory.changed(since).await,
+            Some(grant) => Box::pin(grant.changed(&self.0.access, since)).await,
+        }
+    }
+
+    /// When the caller's JWT expires; `None` for any other login.
+    #[must_use]
+    pub fn jwt_expiry(&self) -> Option<Instant> {
+        self.0.grant.as_deref().map(Grant::expires)
+    }
+
+    /// Replaces the caller's JWT, also for the calls that are open. Its connection keeps presenting the first one.
+    ///
+    /// # Errors
+    /// As for a login. `NOT_LOGGED_IN` also if the caller has no JWT, or the new one belongs to another identity.
+    pub async fn renew(&self, token: &str, deadline: Instant) -> Result<(), Problem> {
+        let Login { access, source, .. } = &*self.0;
+        let verified = access.verify_jwt(token, source, deadline).await;
+        let identity = verified.map_err(|failure| access.record(failure, source))?;
+        match self
+            .0
+            .grant
+            .as_ref()
+            .is_some_and(|it| it.renew(identity.into()))
+        {
+            true => self.check_login(),
+            false => Err(Problem::jwt_refused(
+                "it belongs to another identity than this connection; open a new one",
+            )),
+        }
+    }
+
+    /// Lets the earlier logins of this identity on this connection last as long as this one, if they have the same permissions. It is
+    /// for a protocol whose connection has several tokens at once, all from one client.
+    pub fn extend_earlier_logins(&self) {
+        let Some(grant) = &self.0.grant else { return };
+        let all = lock(&self.0.source.grants).clone();
+        for earlier in all.iter().filter_map(Weak::upgrade) {
+            grant.extend(&earlier, &self.0.access);
+        }
     }
 
     /// Whether the caller's uses of rights are recorded: it is anonymous, and the cluster has users.
@@ -356,8 +414,7 @@ impl Caller {
 
     /// Waits until the secret of this login no longer works. Unlike [`Self::shut_out`], it records no refusal. Cancel safe.
     pub async fn secret_revoked(&self) {
-        self.until_not(|| self.works(&self.0.account.current.load()))
-            .await;
+        self.until_not(|| self.works(&self.current())).await;
     }
 
     /// Stops counting the caller's connection as one of its user's.
@@ -421,6 +478,13 @@ impl Caller {
         self.0.source.is_private()
     }
 
+    fn current(&self) -> Guard<Arc<AccountState>> {
+        match &self.0.grant {
+            None => self.0.account.current.load(),
+            Some(grant) => grant.current(&self.0.access),
+        }
+    }
+
     fn works(&self, current: &AccountState) -> bool {
         match self.0.proof {
             Proof::Secret(secret, _) => current.working.contains(&secret),
@@ -429,7 +493,7 @@ impl Caller {
     }
 
     fn holds(&self, allows: impl FnOnce(&UserRow) -> bool) -> bool {
-        let current = self.0.account.current.load();
+        let current = self.current();
         self.works(&current) && (current.is_admin || allows(&current.row))
     }
 
@@ -462,7 +526,7 @@ impl Caller {
     #[cold]
     fn refusal(&self, right: Right, resource: Resource<'_>) -> Problem {
         let Login { access, source, .. } = &*self.0;
-        if !self.works(&self.0.account.current.load()) {
+        if !self.works(&self.current()) {
             return self.shut_out_now();
         }
         let wanted = wanted(right, resource);

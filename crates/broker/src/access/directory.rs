@@ -77,7 +77,7 @@ impl Account {
         Arc::clone(&self.current.load().row)
     }
 
-    fn set(&self, row: Arc<UserRow>, working: Vec<SecretId>) {
+    pub(super) fn set(&self, row: Arc<UserRow>, working: Vec<SecretId>) {
         lock(&self.remembered).retain(|secret, _| working.contains(secret));
         let before = self.current.load_full();
         let had = before.row.permissions.iter().chain(&before.revoked);
@@ -163,6 +163,11 @@ impl Directory {
         // Update the rights before setting `is_current`, so that a reader who sees the flag also sees the new rights.
         self.presume(OpenTo::Everything);
         self.is_current.store(true, Ordering::Release);
+        self.announce_change();
+    }
+
+    /// Makes all callers check their rights again.
+    pub(super) fn announce_change(&self) {
         self.change(|_| {});
     }
 

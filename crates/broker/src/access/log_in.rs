@@ -1,5 +1,6 @@
 //! Authentication for all protocols: turns a connection's credentials into a [`Caller`].
 
+use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -59,18 +60,22 @@ pub(super) struct Failure {
     /// The name of the user whose login failed; empty if no existing user was identified.
     user: String,
     /// The cause as shown to administrators, who may know more than the client.
-    cause: &'static str,
+    cause: Cow<'static, str>,
     problem: Problem,
 }
 
 impl Failure {
-    pub(super) fn new(cause: &'static str, problem: Problem) -> Self {
-        let user = String::new();
+    pub(super) fn new(cause: impl Into<Cow<'static, str>>, problem: Problem) -> Self {
         Self {
-            user,
-            cause,
+            user: String::new(),
+            cause: cause.into(),
             problem,
         }
+    }
+
+    pub(super) fn unencrypted(source: &Source) -> Self {
+        let problem = Problem::login_unencrypted(source.tls_scheme());
+        Self::new("a secret came without TLS", problem)
     }
 
     pub(super) fn of(self, account: Option<&Arc<Account>>) -> Self {
@@ -102,18 +107,29 @@ impl Access {
         if source.is_admin_socket() {
             return Ok(self.stand_in(FIRST_ADMIN, source, Proof::Owner));
         }
-        let failure = match self.find(credentials, source, deadline).await {
-            Ok((account, proof)) => match source.take_slot(&account) {
-                Ok(()) => return Ok(Caller::new(self, account, source, proof)),
-                Err(problem) => Failure::new("too many connections", problem).of(Some(&account)),
-            },
-            Err(failure) => failure,
+        let caller = async {
+            let ((account, proof), identity) = match self.jwt_in(credentials) {
+                Some(token) => {
+                    let identity = self.verify_jwt(token, source, deadline).await?;
+                    let user = self.user_of(&identity, source, deadline).await?;
+                    (user, Some(identity))
+                }
+                None => (self.find(credentials, source, deadline).await?, None),
+            };
+            let too_many = |problem| Failure::new("too many connections", problem);
+            (source.take_slot(&account)).map_err(|it| too_many(it).of(Some(&account)))?;
+            Ok(Caller::new(self, account, source, proof, identity))
         };
+        (caller.await).map_err(|failure| self.record(failure, source))
+    }
+
+    /// Records a failed login, and returns the error for the client.
+    pub(super) fn record(&self, failure: Failure, source: &Source) -> Problem {
         if !failure.cause.is_empty() {
             let activity = &self.activity;
-            activity.login_failed(&failure.user, source, failure.cause);
+            activity.login_failed(&failure.user, source, &failure.cause);
         }
-        Err(failure.problem)
+        failure.problem
     }
 
     pub(crate) fn own_caller(self: &Arc<Self>) -> Caller {
@@ -124,8 +140,13 @@ impl Access {
         self.stand_in(&format!("node {}", node.0), source, Proof::Node(node))
     }
 
-    fn stand_in(self: &Arc<Self>, name: &str, source: &Arc<Source>, proof: Proof) -> Caller {
-        Caller::new(self, stand_in(name, proof), source, proof)
+    pub(super) fn stand_in(
+        self: &Arc<Self>,
+        name: &str,
+        source: &Arc<Source>,
+        proof: Proof,
+    ) -> Caller {
+        Caller::new(self, stand_in(name, proof), source, proof, None)
     }
 
     async fn find(&self, presented: Credentials<'_>, source: &Source, deadline: Instant) -> Found {
@@ -160,10 +181,7 @@ impl Access {
                 self.by_access_key(id, signature, deadline).await
             }
             Credentials::Scram(proof) => self.by_scram(proof, source, deadline).await,
-            _ if !source.is_private() => Err(Failure::new(
-                "a secret came without TLS",
-                Problem::login_unencrypted(source.tls_scheme()),
-            )),
+            _ if !source.is_private() => Err(Failure::unencrypted(source)),
             Credentials::Token(token) => self.by_token(token, deadline).await,
             Credentials::Password { password, .. } if TokenHash::of(password).is_some() => {
                 self.by_token(password, deadline).await
@@ -244,7 +262,7 @@ impl Access {
     }
 
     fn with_token(&self, hash: &TokenHash) -> Found {
-        let wrong = |cause| Failure::new(cause, Problem::token_refused());
+        let wrong = |cause: &'static str| Failure::new(cause, Problem::token_refused());
         let account = self.directory.with_secret(hash.id);
         let account = account.ok_or_else(|| wrong("the token is not known"))?;
         let row = account.row();

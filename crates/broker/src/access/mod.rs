@@ -11,6 +11,7 @@ pub(crate) mod activity;
 pub(crate) mod caller;
 mod catch_up;
 pub(crate) mod directory;
+mod grant;
 mod guesses;
 pub(crate) mod imported_hash;
 pub(crate) mod log_in;
@@ -19,6 +20,7 @@ pub(crate) mod password;
 pub(crate) mod resource;
 pub(crate) mod scram;
 pub(crate) mod signing_key;
+mod single_sign_on;
 pub(crate) mod source;
 mod tallies;
 pub(crate) mod token;
@@ -26,6 +28,7 @@ pub(crate) mod token;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ticketrail_oidc::{Providers, Settings};
 use tokio::time::Instant;
 
 pub(crate) use self::access_keys::watch_signing_key;
@@ -38,8 +41,10 @@ use self::guesses::Guesses;
 use self::password::Hashers;
 pub use self::resource::Resource;
 use self::signing_key::SigningKey;
+pub(crate) use self::single_sign_on::follow_providers;
 use self::token::TokenHash;
 use crate::log::Log;
+use crate::runtime::Entropy;
 
 /// While a secret is due to expire, the wall clock is read at least this often, because it may jump.
 const END_LOOK_MAX: Duration = Duration::from_secs(1);
@@ -56,6 +61,8 @@ pub(crate) struct Access {
     /// The token of the first user, from the node's settings.
     pub(crate) first_admin: Option<TokenHash>,
     pub(crate) signing_key: Option<SigningKey>,
+    pub(crate) oidc: Option<Providers>,
+    entropy: Entropy,
 }
 
 impl Access {
@@ -64,6 +71,8 @@ impl Access {
         directory: Arc<Directory>,
         first_admin: Option<TokenHash>,
         signing_key: Option<SigningKey>,
+        oidc: Option<Settings>,
+        entropy: Entropy,
     ) -> Self {
         Self {
             directory,
@@ -75,6 +84,8 @@ impl Access {
             guesses: Guesses::default(),
             first_admin,
             signing_key,
+            oidc: oidc.map(Providers::new),
+            entropy,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use ticketrail_core::UserId;
@@ -12,6 +12,7 @@ use ticketrail_proto::error::Problem;
 use tokio::sync::Notify;
 
 use super::directory::Account;
+use super::grant::Grant;
 use crate::runtime::lock;
 use crate::usage::Usage;
 
@@ -38,6 +39,8 @@ pub struct Source {
     program: OnceLock<String>,
     usage: Arc<Usage>,
     slots: Mutex<BTreeMap<UserId, ConnectionSlot>>,
+    /// Those of its callers that have a JWT.
+    pub(super) grants: Mutex<Vec<Weak<Grant>>>,
 }
 
 /// A guard that counts one connection towards a user's connection limit.
@@ -78,6 +81,7 @@ impl Source {
             program: OnceLock::new(),
             usage: Arc::default(),
             slots: Mutex::default(),
+            grants: Mutex::default(),
         }
     }
 

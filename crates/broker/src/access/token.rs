@@ -52,9 +52,7 @@ pub(super) fn is_meant_as_token(text: &str) -> bool {
     has_token_prefix(text) || PREFIX.starts_with(text)
 }
 
-/// Whether the text has the whole prefix of a token. A protocol that ignores the tokens of other systems tells ours by this.
-#[must_use]
-pub fn has_token_prefix(text: &str) -> bool {
+pub(crate) fn has_token_prefix(text: &str) -> bool {
     text.starts_with(PREFIX)
 }
 

@@ -14,6 +14,7 @@ use crate::access::log_in::Credentials;
 use crate::access::open_to::OpenTo;
 use crate::access::scram::ScramChallenge;
 use crate::access::source::Source;
+use crate::access::token::has_token_prefix;
 use crate::cluster::health::Unhealthy;
 use crate::log::submit::RETRY_AFTER;
 use crate::runtime::half_way;
@@ -26,6 +27,19 @@ impl Broker {
     #[must_use]
     pub fn own_caller(&self) -> Caller {
         self.access().own_caller()
+    }
+
+    /// Whether a text is meant as a token for this cluster. A protocol that ignores the tokens of other systems asks this.
+    #[must_use]
+    pub fn is_token(&self, text: &str) -> bool {
+        has_token_prefix(text) || self.access().takes_as_jwt(text)
+    }
+
+    /// Each OIDC provider's name, and whether the last fetch of its keys succeeded.
+    #[must_use]
+    pub fn oidc_reachability(&self) -> Vec<(String, bool)> {
+        let providers = self.access().oidc.as_ref();
+        providers.map(|it| it.reachability()).unwrap_or_default()
     }
 
     /// Finds the user whom these credentials belong to. A node that has just started catches up first.

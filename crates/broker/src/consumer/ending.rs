@@ -147,7 +147,11 @@ impl Consumer {
                         "the last settlements of a refused consumer are not answered"
                     ),
                 }
-                self.end_session(end, deadline);
+                // A client with its next token resumes the session, and so keeps the jobs that it is working on.
+                match !self.mode.bound && self.attachment.keep_for_next_jwt() {
+                    true => self.end(end),
+                    false => self.end_session(end, deadline),
+                }
             }
             let Some(Ending::Closing(closing)) = &mut self.ending else {
                 unreachable!("the consumer is ending");

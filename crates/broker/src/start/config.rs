@@ -30,6 +30,8 @@ pub struct BrokerConfig {
     pub first_admin: Option<TokenHash>,
     /// The key from which the secrets of access keys are derived. Without it, this node neither creates nor accepts access keys.
     pub signing_key: Option<SigningKey>,
+    /// The providers whose JWTs log in.
+    pub oidc: Option<ticketrail_oidc::Settings>,
     /// Opens the bucket of an archive.
     pub open_bucket: OpenBucket,
     /// The size of the pages of streams' indexes. Normally [`ticketrail_core::limits::PAGE_ITEMS`]; the simulator makes smaller ones.

@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 pub use self::config::BrokerConfig;
 use self::sinks::Sinks;
 use crate::access::directory::Directory;
-use crate::access::{Access, end_secrets, keep_fresh, watch_signing_key};
+use crate::access::{Access, end_secrets, follow_providers, keep_fresh, watch_signing_key};
 use crate::archive::{self, Archive};
 use crate::bodies::{Archived, BROWSED_BYTES_MAX, Bodies, RecentEntries};
 use crate::broker::{Broker, Parts};
@@ -105,6 +105,8 @@ impl Broker {
             directory,
             config.first_admin,
             config.signing_key,
+            config.oidc,
+            Arc::clone(&config.entropy),
         ));
         let deliverer = Arc::new(Deliverer::new(
             Arc::clone(&log),
@@ -179,6 +181,8 @@ impl Broker {
         spawn("end of secrets", end_secrets(Arc::clone(&access)).boxed());
         let signing_key = watch_signing_key(Arc::clone(&access));
         spawn("watch over the signing key", signing_key.boxed());
+        let providers = follow_providers(Arc::clone(&access));
+        spawn("watch over the OIDC providers", providers.boxed());
 
         Ok(Self::of(Parts {
             log,

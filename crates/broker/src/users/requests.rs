@@ -59,8 +59,7 @@ impl Valid<Permission> {
     pub fn permission(given: v1::Permission, field: &str) -> Result<Self, Problem> {
         let wrong =
             |part: &str, must: &str| Problem::invalid_field(format!("{field}.{part}"), must);
-        let is_it = |right: &Right| i32::from(public::right(*right)) == given.right;
-        let Some(right) = Right::ALL.into_iter().find(is_it) else {
+        let Some(right) = public::right_of(given.right) else {
             let words = Right::ALL.map(Right::word).join(", ");
             return Err(wrong("right", &format!("one of {words}")));
         };

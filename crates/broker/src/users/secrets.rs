@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use ticketrail_core::command::{AddSecret, EndSecret};
 use ticketrail_core::limits::{CERTIFICATE_NAME_BYTES_MAX, NAME_BYTES_MAX};
 use ticketrail_core::version::CREDENTIAL_CHANGES;
-use ticketrail_core::{Command, NewSecret, Rejection, SecretId, SecretKind, UserRow};
+use ticketrail_core::{Command, NewSecret, Rejection, Secret, SecretId, SecretKind, UserRow};
 use ticketrail_proto::access_key::Verifier;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::password::{InnerHash, Scheme};
@@ -145,6 +145,14 @@ impl AuthorizedBroker {
             caller.require_admin().await?;
         }
         check_user_name(user, "user")?;
+        // The identity's next login would only add it again.
+        let is_identity = |one: &Secret| (one.id, one.kind) == (secret, SecretKind::OIDC);
+        let row = self.read_user(user, "user", deadline).await?;
+        if row.secrets.iter().any(is_identity) {
+            let must =
+                "another credential than a single sign-on; to lock its user out, disable the user";
+            return Err(Problem::invalid_field("secret_id", must));
+        }
         let words = vec![format!("secret {:016x} ends {}", secret.0, after(after_ms))];
         let command = Command::EndSecret(EndSecret {
             user: user.to_owned(),

@@ -166,6 +166,7 @@ impl Node {
             voters: 1,
             first_admin: None,
             signing_key: ticketrail_broker::SigningKey::parse(&"7".repeat(64)).ok(),
+            oidc: None,
             admission: AdmissionConfig {
                 publish_bytes_max: 1 << 20,
                 reserved_bytes_max: 1 << 20,

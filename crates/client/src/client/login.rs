@@ -41,6 +41,21 @@ impl Client {
         options.connect_lazy(self.endpoints())
     }
 
+    /// Sends this token from now on, also from the clones of this client: for a JWT that the program renews. Consumers and producers
+    /// change to it when the old one expires. [`login`](Self::login) still shows the first one.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_LOGIN`: the client was not made with [`Login::Token`], or the text cannot be a token.
+    pub fn replace_token(&self, token: &str) -> Result<()> {
+        match (self.login(), self.shared.pool.dialer().authorization()) {
+            (Some(Login::Token(_)), Some(authorization)) => authorization.set_token(token),
+            _ => Err(crate::transport::login::invalid(
+                "only a client that was made with `Login::Token` can replace its token",
+            )),
+        }
+    }
+
     /// Whether the client has a token, a password or a certificate.
     pub fn has_login(&self) -> bool {
         self.login().is_some()

@@ -85,6 +85,7 @@ fn secret(secret: &Secret, used: Option<&SecretUse>) -> Value {
         SecretKind::Password => "password",
         SecretKind::Certificate => "certificate",
         SecretKind::AccessKey => "access key",
+        SecretKind::Oidc => "single sign-on",
     };
     json!({
         "id": secret.id,

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use axum::http::StatusCode;
 use ticketrail_client::Client;
+use ticketrail_client::proto::{Permission, SecretKind};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -17,8 +18,9 @@ use crate::mutex::lock;
 /// The maximum number of users that have a live view at once.
 const LOOKS_MAX: usize = 32;
 
-/// (user name, the user's creation time). The time keeps a recreated user from inheriting the view of a deleted user of the same name.
-type Owner = (String, Option<u64>);
+/// A user's name and creation time, which keeps a recreated user from inheriting the view of a deleted user of the same name. With single
+/// sign-on also the permissions, in which the logins of one user may differ.
+type Owner = (String, Option<u64>, Option<Vec<Permission>>);
 
 /// The live views of the cluster, one for each logged-in user.
 #[derive(Default)]
@@ -41,7 +43,9 @@ impl LiveViews {
             .user
             .clone()
             .ok_or_else(session_over)?;
-        let owner = (user.name, user.created_at.as_ref().map(epoch_ms));
+        let has_jwt = user.secrets.iter().any(|it| it.kind() == SecretKind::Oidc);
+        let created_at = user.created_at.as_ref().map(epoch_ms);
+        let owner = (user.name, created_at, has_jwt.then_some(user.permissions));
         let mut all = lock(&self.all);
         all.retain(|_, (live, _)| !live.has_ended());
         if let Some((live, asked)) = all.get_mut(&owner) {

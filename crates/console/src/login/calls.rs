@@ -14,24 +14,34 @@ use ticketrail_client::Login;
 use ticketrail_views::json::user::permission_json;
 use tokio::time::Instant;
 
-use super::sessions::Key;
-use super::{Logins, Visitor, require_privacy};
+use super::sessions::{ClusterAccess, Key};
+use super::{Logins, Visitor, require_privacy, single_sign_on};
 use crate::http::acceptor::Arrival;
 use crate::http::answer::Refused;
 use crate::http::credentials::fresh_token;
 use crate::mutex::lock;
 
-pub(crate) const PATHS: [&str; 3] = ["/api/session", "/api/login", "/api/logout"];
-/// The size limit of a login request. It fits the longest user name and password, even with every byte escaped.
-const BODY_BYTES_MAX: usize = 8 << 10;
+pub(crate) const PATHS: [&str; 6] = [
+    "/api/session",
+    "/api/login",
+    "/api/logout",
+    "/api/login/providers",
+    "/api/login/begin",
+    "/api/login/finish",
+];
+/// The size limit of a login request. It fits the longest JWT.
+const BODY_BYTES_MAX: usize = 16 << 10;
 const NAME_BYTES_MAX: usize = 128;
 
 pub(crate) fn routes(logins: Arc<Logins>) -> Router {
-    let [session, login, logout] = PATHS;
+    let [session, login, logout, providers, begin, finish] = PATHS;
     Router::new()
         .route(session, get(show))
         .route(login, post(log_in))
         .route(logout, post(log_out))
+        .route(providers, get(single_sign_on::providers))
+        .route(begin, post(single_sign_on::begin))
+        .route(finish, post(finish_single_sign_on))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .with_state(logins)
 }
@@ -96,13 +106,34 @@ async fn log_in(
             return Err(Refused::field("user", message));
         }
     };
+    begin_session(&logins, access, &headers, arrival)
+}
+
+async fn finish_single_sign_on(
+    State(logins): State<Arc<Logins>>,
+    ConnectInfo(arrival): ConnectInfo<Arrival>,
+    headers: HeaderMap,
+    Json(given): Json<single_sign_on::Finish>,
+) -> Response {
+    let access = single_sign_on::finish(&logins, &headers, arrival, &given).await;
+    let begun = access.and_then(|access| begin_session(&logins, access, &headers, arrival));
+    let removal = logins.verifier_cookie.remove(&headers, arrival);
+    (AppendHeaders([(SET_COOKIE, removal)]), begun).into_response()
+}
+
+fn begin_session(
+    logins: &Logins,
+    access: ClusterAccess,
+    headers: &HeaderMap,
+    arrival: Arrival,
+) -> Result<Response, Refused> {
     // Always issue a new session id, to prevent session fixation: an attacker may know the id that the browser sent.
     let (id, user) = (fresh_token(), access.user.clone());
     lock(&logins.sessions).begin(Key::Cookie(id.clone()), access, Instant::now())?;
-    end_session(&logins, &headers, arrival);
+    end_session(logins, headers, arrival);
     // Log the browser's address here, because the cluster's audit log sees only the console's address.
-    tracing::info!(?user, %from, "a user logged in to the console");
-    let cookie = [(SET_COOKIE, logins.cookie.set(&id, &headers, arrival))];
+    tracing::info!(?user, from = %arrival.from, "a user logged in to the console");
+    let cookie = [(SET_COOKIE, logins.cookie.set(&id, headers, arrival))];
     Ok((cookie, Json(json!({ "user": user }))).into_response())
 }
 

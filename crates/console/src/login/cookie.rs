@@ -1,4 +1,4 @@
-//! The cookie that holds the id of a session.
+//! The cookies that hold the id of a session, and the verifier of a single sign-on.
 //!
 //! It is `SameSite=Lax`, so that a link in an email opens its page. `guard` refuses all other cross-site requests.
 
@@ -7,8 +7,8 @@ use axum::http::HeaderMap;
 use crate::http::acceptor::Arrival;
 use crate::http::credentials::{CookieSuffix, SECURE_PREFIX, cookies};
 
-/// Reads and sets the session cookie.
-pub(super) struct Cookie(pub(super) CookieSuffix);
+/// Reads and sets the cookie for one purpose.
+pub(super) struct Cookie(pub(super) CookieSuffix, pub(super) &'static str);
 
 impl Cookie {
     /// The request's session id. Over HTTPS only the secure cookie is accepted, because a forged HTTP page could set the insecure one.
@@ -32,7 +32,7 @@ impl Cookie {
     fn name(&self, headers: &HeaderMap, arrival: Arrival) -> String {
         let prefix = arrival.is_encrypted.then_some(SECURE_PREFIX);
         let prefix = prefix.unwrap_or_default();
-        format!("{prefix}ticketrail-session-{}", self.0.of(headers))
+        format!("{prefix}ticketrail-{}-{}", self.1, self.0.of(headers))
     }
 }
 
@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn https_has_its_own_cookie_and_plain_http_from_afar_has_none() {
-        let cookie = Cookie(CookieSuffix::new(7490));
+        let cookie = Cookie(CookieSuffix::new(7490), "session");
         let name = format!("ticketrail-session-{}", cookie.0.of(&HeaderMap::new()));
         let both = format!("a=b; {name}=plain; __Host-{name}=secure");
         let headers = HeaderMap::from_iter([(COOKIE, both.parse().unwrap())]);

@@ -1,15 +1,17 @@
 //! Decides which user a request acts as. The console checks neither secrets nor rights itself: it passes the user's secret to the cluster.
 //!
 //! [`admit`] gives each request the [`Shared`] of its session, of its bearer token, or else of the console's own login. `calls` handles
-//! login and logout, `sessions` tracks who is logged in, and `throttle` slows down password guessing.
+//! login and logout, `single_sign_on` the login at a provider, `sessions` tracks who is logged in, and `throttle` slows down password guessing.
 
 mod calls;
 mod cookie;
 mod sessions;
+mod single_sign_on;
 mod throttle;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -22,7 +24,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
 use ticketrail_client::{CancellationToken, Client, Error, Login};
-use tokio::sync::Semaphore;
+use ticketrail_oidc::{CodeFlow, is_jwt};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::api;
@@ -40,7 +43,7 @@ use throttle::Throttle;
 
 pub(crate) use calls::{PATHS, routes};
 
-/// The prefix of every user token. A `Bearer` value without it is the console's own token, or is meant for a proxy.
+/// The prefix of every user token. Any other `Bearer` value than that or a provider's JWT is the console's own token, or is meant for a proxy.
 const TOKEN_PREFIX: &str = "trk1_";
 /// The maximum number of secrets tried at once, each on its own connection. Further logins wait up to `TURN_WAIT_MAX`.
 const TRIES_AT_ONCE_MAX: usize = 8;
@@ -53,9 +56,16 @@ pub(crate) struct Logins {
     own: Arc<Shared>,
     own_ended: CancellationToken,
     cookie: Cookie,
+    /// It holds the secret of a single sign-on while the browser is at the provider.
+    verifier_cookie: Cookie,
+    oidc_file: Option<PathBuf>,
     sessions: Mutex<Sessions>,
     throttle: Mutex<Throttle>,
     turns: Semaphore,
+    /// For what may wait for a provider, which must not hold up a local user.
+    provider_turns: Semaphore,
+    /// The providers when their file was last without a mistake.
+    flows: Mutex<Vec<CodeFlow>>,
 }
 
 /// Whom a request comes from.
@@ -75,7 +85,9 @@ impl Logins {
         client: Client,
         console: Arc<ConsoleState>,
         suffix: CookieSuffix,
+        providers: Option<(PathBuf, Vec<CodeFlow>)>,
     ) -> Result<(Self, RequiresTls), Error> {
+        let (oidc_file, flows) = providers.unzip();
         let own_ended = CancellationToken::new();
         let login_status = LoginStatus::of_own(&client, own_ended.clone());
         let live = Live::start(History::default(), &client, login_status.clone())
@@ -91,10 +103,14 @@ impl Logins {
         let logins = Self {
             own: Arc::new(own),
             own_ended,
-            cookie: Cookie(suffix),
+            cookie: Cookie(suffix.clone(), "session"),
+            verifier_cookie: Cookie(suffix, "verifier"),
+            oidc_file,
             sessions: Mutex::default(),
             throttle: Mutex::default(),
             turns: Semaphore::new(TRIES_AT_ONCE_MAX),
+            provider_turns: Semaphore::new(TRIES_AT_ONCE_MAX),
+            flows: Mutex::new(flows.unwrap_or_default()),
         };
         Ok((logins, requires_tls))
     }
@@ -123,8 +139,10 @@ impl Logins {
     }
 
     fn key(&self, headers: &HeaderMap, arrival: Arrival) -> Option<Key> {
+        let is_ours =
+            |it: &str| it.starts_with(TOKEN_PREFIX) || self.oidc_file.is_some() && is_jwt(it);
         match bearer(headers) {
-            Some(token) if token.starts_with(TOKEN_PREFIX) => Some(Key::Token(token.to_owned())),
+            Some(token) if is_ours(token) => Some(Key::Token(token.to_owned())),
             _ => Some(Key::Cookie(self.cookie.id(headers, arrival)?.to_owned())),
         }
     }
@@ -190,11 +208,13 @@ impl Logins {
 
     /// Has the cluster check a secret.
     async fn authenticate(&self, login: Login) -> Result<ClusterAccess, Refused> {
-        let Ok(Ok(_turn)) = timeout(TURN_WAIT_MAX, self.turns.acquire()).await else {
-            let message = "too many logins to this console are in progress: try again";
-            let code = StatusCode::TOO_MANY_REQUESTS;
-            return Err(Refused::new(code, "TOO_MANY_LOGINS", message));
+        let has_jwt = matches!(&login, Login::Token(token) if is_jwt(token));
+        let turns = if has_jwt {
+            &self.provider_turns
+        } else {
+            &self.turns
         };
+        let _turn = turn(turns).await?;
         let client = self.own.client.with_login(Some(login))?;
         let told = client.who_am_i().await?;
         // Make sure that a secret was actually checked: an admin socket accepts any secret as an admin, and a cluster without users as `anonymous`.
@@ -213,7 +233,7 @@ impl Logins {
         };
         Ok(ClusterAccess {
             user: name,
-            secret_id: told.secret_id,
+            secret_id: (!has_jwt).then_some(told.secret_id),
             shared: Arc::new(shared),
             ended,
         })
@@ -283,6 +303,14 @@ fn ending_with_the_login(response: Response, shared: &Shared, visit: Option<Visi
             }
         });
         Body::from_stream(events.take_until(over))
+    })
+}
+
+async fn turn(turns: &Semaphore) -> Result<SemaphorePermit<'_>, Refused> {
+    let turn = timeout(TURN_WAIT_MAX, turns.acquire()).await;
+    turn.ok().and_then(Result::ok).ok_or_else(|| {
+        let message = "too many logins to this console are in progress: try again";
+        Refused::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_LOGINS", message)
     })
 }
 

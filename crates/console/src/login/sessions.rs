@@ -34,7 +34,8 @@ pub(super) struct Sessions {
 /// A cluster client logged in with one secret. It lasts until the secret stops being valid, or the last session that uses it ends.
 pub(super) struct ClusterAccess {
     pub(super) user: String,
-    pub(super) secret_id: String,
+    /// `None` for a JWT: those of one user differ in their permissions and their expiry.
+    pub(super) secret_id: Option<String>,
     pub(super) shared: Arc<Shared>,
     pub(super) ended: CancellationToken,
 }
@@ -75,7 +76,7 @@ impl Sessions {
         }
         let mut accesses = self.all.values().map(|session| &session.access);
         let known = accesses
-            .find(|access| access.secret_id == new.secret_id)
+            .find(|access| new.secret_id.is_some() && access.secret_id == new.secret_id)
             .cloned();
         let access = known.unwrap_or_else(|| Arc::new(new));
         self.make_room(&access.user)?;
@@ -175,7 +176,7 @@ mod tests {
         };
         ClusterAccess {
             user: user.to_owned(),
-            secret_id: secret_id.to_owned(),
+            secret_id: Some(secret_id.to_owned()),
             shared: Arc::new(shared),
             ended: CancellationToken::new(),
         }

@@ -78,6 +78,8 @@ impl SecretKind {
     pub const CERTIFICATE: Self = Self(3);
     /// A key that signs requests to the SQS port. Nodes propose it from version 4 on.
     pub const ACCESS_KEY: Self = Self(4);
+    /// An identity at an OpenID Connect provider, whose tokens log in as this user.
+    pub const OIDC: Self = Self(5);
 }
 
 impl UserRow {

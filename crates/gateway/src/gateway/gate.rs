@@ -117,6 +117,11 @@ impl Gateway {
         self.broker.secret_access_key(id)
     }
 
+    /// See [`ticketrail_broker::Broker::is_token`].
+    pub fn is_token(&self, text: &str) -> bool {
+        self.broker.is_token(text)
+    }
+
     /// Begins a SCRAM login. The protocol presents the client's answer as [`Credentials::Scram`].
     ///
     /// # Errors

@@ -27,6 +27,9 @@ impl Connection {
         if self.has_raw_login && self.login.credentials().is_none() {
             return self.take_raw_token(&bytes).await;
         }
+        if self.output.has_expired() {
+            return Err(Close);
+        }
         let header = Header::of(bytes).map_err(|why| malformed("a header", why))?;
         if header.client_id != self.client_id.as_bytes() {
             self.client_id = String::from_utf8_lossy(&header.client_id).into();
@@ -158,7 +161,7 @@ impl Connection {
             () = gateway.quorum_loss.begins() => gateway.lost_quorum(),
             () = gateway.stopping.drains(), if waits => gateway.shutting_down(),
             () = self.input.ended(), if waits => {
-                self.output.0.abandon();
+                self.output.writer.abandon();
                 return Ok(());
             }
         };

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use ticketrail_gateway::limits::PROGRAM_CHARS_MAX;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::Instant;
 
 use super::dispatch::malformed;
 use super::table::apis;
@@ -91,6 +92,9 @@ impl Connection {
             Ok(auth_bytes) => (
                 SaslAuthenticateResponse {
                     auth_bytes,
+                    // Zero would mean for ever.
+                    session_lifetime_ms: (self.login.jwt_expiry())
+                        .map_or(0, |it| (it - Instant::now()).as_millis().max(1) as i64),
                     ..Default::default()
                 },
                 Ok(()),
@@ -105,7 +109,9 @@ impl Connection {
         let step = self
             .login
             .step(&self.session.gateway, &self.session.connection, token);
-        Box::pin(step).await.map(Bytes::from)
+        let answer = Box::pin(step).await?;
+        self.output.jwt_expiry = self.login.jwt_expiry();
+        Ok(answer.into())
     }
 }
 

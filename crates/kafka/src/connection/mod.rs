@@ -19,6 +19,7 @@ use ticketrail_broker::{CallKind, WhenWoken};
 use ticketrail_gateway::connection::{self, Writer};
 use ticketrail_gateway::listen::{Accepted, Incoming, Opening, SlowReaders};
 use ticketrail_gateway::{Gateway, Protocol};
+use tokio::time::Instant;
 
 use self::input::{Input, NoFrame};
 use self::pipeline::Pipeline;
@@ -71,22 +72,34 @@ impl Protocol for Kafka {
 struct Close;
 
 /// The requests of a client that has left are still served, without answers: with `acks=0` it does not wait.
-struct Output(Writer);
+///
+/// Nor is there an answer after the login's JWT has expired. A refusal would be final for the client, but it connects again with a new token.
+struct Output {
+    writer: Writer,
+    jwt_expiry: Option<Instant>,
+}
 
 impl Output {
     fn push(&mut self, frame: Vec<Bytes>) {
-        if !self.0.is_abandoned() {
-            frame.into_iter().for_each(|part| self.0.push(part));
+        if self.has_expired() {
+            self.writer.abandon();
+        }
+        if !self.writer.is_abandoned() {
+            frame.into_iter().for_each(|part| self.writer.push(part));
         }
     }
 
+    fn has_expired(&self) -> bool {
+        self.jwt_expiry.is_some_and(|it| it <= Instant::now())
+    }
+
     fn is_flushed(&self) -> bool {
-        self.0.is_flushed()
+        self.writer.is_flushed()
     }
 
     /// Fails if the client does not read. Cancel-safe.
     async fn flush(&mut self) -> Result<(), Close> {
-        match self.0.flush().await {
+        match self.writer.flush().await {
             Err(error) if error.kind() == io::ErrorKind::TimedOut => Err(Close),
             _ => Ok(()),
         }
@@ -111,7 +124,10 @@ impl Connection {
         let (reader, writer) = connection::split(accepted, session.gateway.admission());
         Self {
             input: Input::new(reader, &session),
-            output: Output(writer),
+            output: Output {
+                writer,
+                jwt_expiry: None,
+            },
             pipeline: Pipeline::new(&session.gateway),
             session: Arc::new(session),
             login: Login::default(),
@@ -126,7 +142,7 @@ impl Connection {
         let whole_life = async {
             let _: Result<(), Close> = self.take_all().await;
             let _: Result<(), Close> = self.answer_all().await;
-            connection::close(&mut self.input.reader, &mut self.output.0).await;
+            connection::close(&mut self.input.reader, &mut self.output.writer).await;
         };
         tokio::select! {
             biased;
@@ -163,7 +179,7 @@ impl Connection {
             self.session
                 .kept()
                 .drain(..)
-                .for_each(|share| self.output.0.keep(share));
+                .for_each(|share| self.output.writer.keep(share));
         }
         while !self.pipeline.is_empty() || !self.output.is_flushed() {
             result = result.and(tokio::select! {

@@ -1,20 +1,21 @@
-//! The tokens of PLAIN (RFC 4616) and SCRAM (RFC 5802). As in Kafka, names and passwords are UTF-8 without normalisation.
+//! The tokens of PLAIN (RFC 4616), OAUTHBEARER (RFC 7628) and SCRAM (RFC 5802). As in Kafka, names and passwords are UTF-8 without normalisation.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ticketrail_broker::{Credentials, ScramChallenge};
 
-/// A connection keeps its tokens. The longest name and password fit easily.
-const TOKEN_BYTES_MAX: usize = 4 << 10;
+/// A connection keeps its tokens. The longest JWT fits.
+const TOKEN_BYTES_MAX: usize = 16 << 10;
 
 /// What a refused token must do or be.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Malformed(pub(super) &'static str);
 
-/// The only token of PLAIN.
-pub(super) struct Plain {
-    user: String,
-    password: String,
+/// What the only token of PLAIN or OAUTHBEARER contains.
+pub(super) struct Secret {
+    /// OAUTHBEARER has none.
+    user: Option<String>,
+    pub(super) text: String,
 }
 
 /// The first token of SCRAM.
@@ -38,20 +39,35 @@ pub(super) struct Challenged {
     exchanged: String,
 }
 
-impl Plain {
-    pub(super) fn read(token: &[u8]) -> Result<Self, Malformed> {
+impl Secret {
+    pub(super) fn plain(token: &[u8]) -> Result<Self, Malformed> {
         let parts: Vec<_> = text(token)?.split('\0').collect();
         let [acts_as, user, password] = parts[..] else {
             return Err(Malformed("have the three parts of PLAIN"));
         };
         check_acts_as(acts_as, user)?;
-        let (user, password) = (user.to_owned(), password.to_owned());
-        Ok(Self { user, password })
+        let (user, text) = (Some(user.to_owned()), password.to_owned());
+        Ok(Self { user, text })
+    }
+
+    /// As in Kafka, extensions are ignored.
+    pub(super) fn bearer(token: &[u8]) -> Result<Self, Malformed> {
+        let mut parts = text(token)?.split('\x01');
+        if !matches!(parts.next(), Some("n,," | "y,,")) {
+            return Err(Malformed("begin with `n,,`, without an authorization id"));
+        }
+        let auth = parts.find_map(|it| it.strip_prefix("auth=")?.split_once(' '));
+        let auth = auth.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+        let (_, text) = auth.ok_or(Malformed("have `auth=Bearer TOKEN`"))?;
+        let (user, text) = (None, text.trim().to_owned());
+        Ok(Self { user, text })
     }
 
     pub(super) fn credentials(&self) -> Credentials<'_> {
-        let Self { user, password } = self;
-        Credentials::Password { user, password }
+        match (&self.user, &self.text) {
+            (Some(user), password) => Credentials::Password { user, password },
+            (None, token) => Credentials::Token(token),
+        }
     }
 }
 
@@ -127,7 +143,7 @@ pub(super) fn server_final(signature: &[u8]) -> String {
 
 fn text(token: &[u8]) -> Result<&str, Malformed> {
     let text = (token.len() <= TOKEN_BYTES_MAX).then(|| str::from_utf8(token).ok());
-    text.flatten().ok_or(Malformed("be up to 4 KiB of UTF-8"))
+    text.flatten().ok_or(Malformed("be up to 16 KiB of UTF-8"))
 }
 
 fn value<'a>(attribute: Option<&'a str>, key: &str) -> Option<&'a str> {
@@ -220,8 +236,26 @@ mod tests {
     }
 
     #[test]
+    fn oauthbearer_has_a_token_and_acts_as_nobody_else() {
+        for (token, text) in [
+            ("n,,\x01auth=Bearer a.b\x01\x01", Some("a.b")),
+            ("n,,\x01host=h\x01auth=bearer  a\x01x=y\x01\x01", Some("a")),
+            ("n,a=admin,\x01auth=Bearer a\x01\x01", None),
+            ("n,,\x01auth=Basic a\x01\x01", None),
+            ("\x01", None),
+        ] {
+            let read = Secret::bearer(token.as_bytes()).map(|it| it.text);
+            assert_eq!(read.ok().as_deref(), text, "{token:?}");
+        }
+    }
+
+    #[test]
     fn plain_acts_only_as_its_own_user() {
-        let read = |token: &[u8]| Plain::read(token).map(|it| [it.user, it.password]).ok();
+        let read = |token: &[u8]| {
+            Secret::plain(token)
+                .map(|it| [it.user.unwrap(), it.text])
+                .ok()
+        };
         assert_eq!(read(b"\0ada\0secret").unwrap(), ["ada", "secret"]);
         assert_eq!(read(b"ada\0ada\0secret").unwrap(), ["ada", "secret"]);
         for token in [

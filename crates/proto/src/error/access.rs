@@ -168,7 +168,7 @@ impl Problem {
     /// The token lacks the prefix of Ticketrail's tokens.
     #[must_use]
     pub fn no_token() -> Self {
-        refused("this is not a Ticketrail token, which begins with `trk1_`; `ticketrail user rotate NAME` creates one".to_owned())
+        refused("this is not a Ticketrail token, which begins with `trk1_`; `ticketrail user rotate NAME` creates one. A JWT needs the setting `users.oidc_file`".to_owned())
     }
 
     /// The token was truncated, or changed in transit.
@@ -202,6 +202,21 @@ impl Problem {
             "this token of user `{user}` expired at {end}; log in again, or an administrator can create a new one: ticketrail user \
              rotate {name}"
         ))
+    }
+
+    /// The error for a JWT that is not accepted.
+    #[must_use]
+    pub fn jwt_refused(why: &str) -> Self {
+        refused(format!("the JWT is not accepted: {why}"))
+    }
+
+    /// A JWT cannot be judged now, since its key is not cached and its provider does not answer.
+    #[must_use]
+    pub fn provider_unreachable(provider: &str) -> Self {
+        let message = format!(
+            "this node cannot fetch the keys of the OIDC provider `{provider}`, and its log says why; try again later"
+        );
+        Self::new(Reason::Overloaded, message)
     }
 
     /// The error for an access key that was used over an unencrypted connection. Its secret was not sent, and need not be changed.

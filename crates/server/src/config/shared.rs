@@ -39,6 +39,7 @@ fn values(config: &ServerConfig) -> Vec<(&'static str, Value)> {
         ("election_timeout_ms", json!(config.election_timeout.as_millis())),
         ("proxy_protocol_from", json!(config.proxy_protocol_from.to_setting())),
         ("users.anonymous_names", json!(anonymous_names)),
+        ("users.oidc_file", json!(config.users.oidc.as_ref().map(|it| it.path().to_string_lossy()))),
         ("amqp.listen", list(&amqp.listen)),
         ("amqp.proxy_protocol_from", json!(amqp.proxy_protocol_from.to_setting())),
         ("amqp.servicebus_listen", list(&amqp.servicebus_listen)),

@@ -1,7 +1,10 @@
-//! Section `[users]`: the first user, the admin socket, and the names of anonymous clients.
+//! Section `[users]`: the first user, the admin socket, the names of anonymous clients, and single sign-on.
+
+use std::path::PathBuf;
 
 use serde::Deserialize;
 use ticketrail_broker::TokenHash;
+use ticketrail_oidc::Settings;
 
 use super::ConfigError;
 use super::validated::invalid;
@@ -21,6 +24,8 @@ pub struct RawUsers {
     /// On the ports of `[amqp]`, `[redis]` and `[activemq]`, these names count as no login, with any password, unless a user has the name
     /// (default `["guest", "default"]`).
     pub anonymous_names: Option<Vec<String>>,
+    /// File with the providers and rules of [single sign-on](single-sign-on.md). The node reloads changes within 3 seconds (default none).
+    pub oidc_file: Option<PathBuf>,
 }
 
 /// Section `[users]`, validated.
@@ -32,6 +37,8 @@ pub struct UsersConfig {
     pub admin_socket: bool,
     /// The user names that stand for no login, in protocols whose clients always send one.
     pub anonymous_names: Vec<String>,
+    /// The providers of single sign-on.
+    pub oidc: Option<Settings>,
 }
 
 impl RawUsers {
@@ -42,7 +49,9 @@ impl RawUsers {
             let found = format!("another text of {} characters", text.chars().count());
             (text.parse()).map_err(|()| invalid("users.first_admin_token_sha256", must, found))
         });
+        let oidc = self.oidc_file.as_deref().map(Settings::read);
         Ok(UsersConfig {
+            oidc: oidc.transpose().map_err(ConfigError::Oidc)?,
             first_admin: first_admin.transpose()?,
             admin_socket: self.admin_socket.unwrap_or(true),
             anonymous_names: self

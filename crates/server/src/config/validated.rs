@@ -147,6 +147,9 @@ pub enum ConfigError {
     /// A certificate, a key or a CA cannot be used.
     #[error(transparent)]
     Tls(ticketrail_tls::Error),
+    /// The file of single sign-on cannot be used.
+    #[error("`users.oidc_file`: {0}")]
+    Oidc(String),
     /// A setting is out of its bounds.
     #[error("`{setting}` must be {must}, not `{found}`")]
     Invalid {

@@ -316,6 +316,10 @@ metrics! {
     PUBLISHES_BLOCKED = Gauge "ticketrail_publishes_blocked" ["bound"]
         "1 while publishes are refused because this node, or one it replicates to, is at this limit.";
 
+    // Single sign-on.
+    OIDC_PROVIDER_UP = Gauge "ticketrail_oidc_provider_up" ["provider"]
+        "1 if this node's last fetch of the provider's keys succeeded. It exists only with single sign-on.";
+
     // The archive.
     INDEX_PAGES = Gauge "ticketrail_index_pages" []
         "Pages of streams' indexes, which an archive has moved from the memory to the disk.";

@@ -95,6 +95,13 @@ impl MetricSources {
         queues.jobs.write(&mut text);
         queues.deduplication_ids.write(&mut text);
         let replica = self.node.broker.replica();
+        let providers = self.node.broker.oidc_reachability();
+        if !providers.is_empty() {
+            let up = providers
+                .iter()
+                .map(|(name, is_up)| (&**name, u8::from(*is_up)));
+            text.each(&n::OIDC_PROVIDER_UP, up);
+        }
         text.one(
             &n::INDEX_PAGES,
             replica.with_state(|state| state.page_count()),

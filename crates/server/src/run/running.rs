@@ -168,6 +168,7 @@ impl Running {
             voters: first_members.len(),
             first_admin: config.users.first_admin,
             signing_key: config.sqs.signing_key.clone(),
+            oidc: config.users.oidc.clone(),
             admission: config.overload.admission.clone(),
             wall_clock: machine.wall_clock,
             entropy: Arc::new(rand::random),

@@ -25,7 +25,9 @@ impl Logins {
     }
 
     /// Replaces the token for the same entity.
-    pub(super) fn add(&mut self, grant: Grant, caller: Caller) -> Result<()> {
+    pub(super) fn add(&mut self, mut grant: Grant, caller: Caller) -> Result<()> {
+        grant.expire_with(&caller);
+        caller.extend_earlier_logins();
         self.own = None;
         self.grants
             .retain(|(it, ..)| it.path != grant.path && !it.has_expired());
@@ -39,11 +41,13 @@ impl Logins {
         Ok(())
     }
 
-    /// Fails once the secret or the user of a token has ended.
+    /// Fails once the secret or the user of a token has ended, or all JWTs have expired.
     pub(super) fn check(&self) -> Result<()> {
+        let has_valid = self.grants.iter().any(|(it, ..)| !it.has_expired());
         let ended = self
             .grants
             .iter()
+            .filter(|(grant, ..)| !has_valid || !grant.has_expired())
             .find_map(|(.., caller)| caller.shut_out().now_or_never());
         ended.map_or(Ok(()), |problem| Err(problem.into()))
     }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use http::header::AUTHORIZATION;
 use http::request::Parts;
 use percent_encoding::percent_decode;
-use ticketrail_broker::has_token_prefix;
+use ticketrail_gateway::Gateway;
 
 use crate::limits::REGION_BYTES_MAX;
 
@@ -67,7 +67,11 @@ pub(super) fn region(head: &Parts) -> Option<&str> {
 }
 
 /// A token of ours. Any other session token is left over from Amazon or from an emulator, and means nothing here.
-pub(super) fn token<'a>(head: &'a Parts, form: &'a [u8]) -> Option<Cow<'a, str>> {
+pub(super) fn token<'a>(
+    gateway: &Gateway,
+    head: &'a Parts,
+    form: &'a [u8],
+) -> Option<Cow<'a, str>> {
     let bearer = header(head, AUTHORIZATION.as_str()).strip_prefix("Bearer ");
     let in_headers = [Some(header(head, "x-amz-security-token")), bearer];
     let in_headers = in_headers.into_iter().flatten().map(Cow::from);
@@ -77,7 +81,7 @@ pub(super) fn token<'a>(head: &'a Parts, form: &'a [u8]) -> Option<Cow<'a, str>>
     );
     in_headers
         .chain(in_parameters)
-        .find(|token| has_token_prefix(token))
+        .find(|token| gateway.is_token(token))
 }
 
 /// The access key id of a signature that is not supported: one of version 2, or one inside a form.

@@ -51,7 +51,7 @@ impl Signatures {
         // Only older clients put their login into the form, so no other body is searched.
         let has_form = claim.is_none() && !head.headers.contains_key("x-amz-target");
         let form = if has_form { body } else { &[] };
-        let token = claim::token(head, form);
+        let token = claim::token(gateway, head, form);
         let other_key = claim
             .is_none()
             .then(|| claim::key_of_other_signature(head, form))

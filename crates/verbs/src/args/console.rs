@@ -21,4 +21,7 @@ pub(crate) struct Console {
     /// The private key of that certificate, if it is not in the same file
     #[arg(long, value_name = "FILE", requires = "tls_certificate")]
     pub(crate) tls_key: Option<PathBuf>,
+    /// Offer single sign-on at the providers of this file, which the nodes have as `users.oidc_file`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) oidc_file: Option<PathBuf>,
 }

@@ -313,6 +313,9 @@ pub struct Serve {
     /// The namespace of the queues and topics of OpenWire, STOMP, MQTT, AMQP 1.0 and Service Bus [default: default]
     #[arg(long, env = "TICKETRAIL_ACTIVEMQ_NAMESPACE", value_name = "NAME")]
     pub activemq_namespace: Option<String>,
+    /// The file with the providers and rules of single sign-on [default: none]
+    #[arg(long, env = "TICKETRAIL_USERS_OIDC_FILE", value_name = "FILE")]
+    pub users_oidc_file: Option<String>,
     /// The address to serve the console on. Visitors log in if the cluster requires authentication. Otherwise, if other machines can reach
     /// it, they need the token from the log [default: off]
     #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]

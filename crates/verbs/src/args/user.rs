@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use ticketrail_client::proto::Right;
-use ticketrail_hints::nearest_name;
+use ticketrail_hints::parse_right;
 use ticketrail_views::text::units::parse_duration;
 
 const ALLOW_HELP: &str = "\
@@ -57,19 +57,6 @@ The file contains no credentials. Without `namespace`, a permission applies to t
   rights = ["publish", "consume"]
   names = ["orders*"]
   namespace = "shop""#;
-
-/// Other brokers' names for rights, each with the equivalent right in Ticketrail.
-const ELSEWHERE: [(&str, Right); 9] = [
-    ("read", Right::Consume),
-    ("receive", Right::Consume),
-    ("subscribe", Right::Consume),
-    ("write", Right::Publish),
-    ("send", Right::Publish),
-    ("produce", Right::Publish),
-    ("monitor", Right::Watch),
-    ("create", Right::Configure),
-    ("purge", Right::Operate),
-];
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum User {
@@ -283,21 +270,6 @@ fn parse_rights(text: &str) -> Result<Rights, String> {
     rights.sort();
     rights.dedup();
     Ok(Rights::These(rights))
-}
-
-pub(crate) fn parse_right(word: &str) -> Result<Right, String> {
-    Right::from_word(word).ok_or_else(|| {
-        let words: Vec<&str> = Right::all().map(Right::word).collect();
-        let known = ELSEWHERE.iter().find(|(other, _)| *other == word);
-        let meant = known.map(|(_, right)| right.word());
-        let meant = meant.or_else(|| nearest_name(word, words.iter().copied()));
-        let meant = meant.map(|meant| format!("did you mean `{meant}`? "));
-        format!(
-            "there is no permission `{word}`: {}The permissions are {}",
-            meant.unwrap_or_default(),
-            words.join(", ")
-        )
-    })
 }
 
 #[cfg(test)]

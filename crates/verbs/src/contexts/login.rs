@@ -50,7 +50,7 @@ impl Token {
         match Self::is_one(text) {
             true => Ok(Self(text.to_owned())),
             false => Err(Failure::Usage(format!(
-                "{source} does not contain a token: a token is one word that begins with `{}`, as `ticketrail user create` prints it",
+                "{source} does not contain a token: a token is one word that begins with `{}`, as `ticketrail user create` prints it, or a JWT",
                 Self::PREFIX
             ))),
         }
@@ -66,7 +66,9 @@ impl Token {
 
     /// Whether the text looks like a token. Only the cluster knows whether it is complete.
     pub(crate) fn is_one(text: &str) -> bool {
-        text.starts_with(Self::PREFIX) && text.bytes().all(|byte| byte.is_ascii_graphic())
+        let is_jwt = text.starts_with("ey") && text.split('.').count() == 3;
+        (text.starts_with(Self::PREFIX) || is_jwt)
+            && text.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
     pub(crate) fn login(&self) -> Login {

@@ -4,6 +4,7 @@
 
 use ticketrail_client::Client;
 use ticketrail_client::proto::{Permission, Right, WhoAmIResponse};
+use ticketrail_hints::permission;
 
 /// The caller's permissions. `None` if the cluster does not report them, as in a release without users.
 pub(crate) struct OwnRights(Option<Vec<Permission>>);
@@ -31,21 +32,6 @@ pub(crate) async fn may_here(client: &Client, right: Right, name: &str, group: &
 pub(crate) async fn is_shut_out(client: &Client) -> bool {
     let is_nobody = |me: WhoAmIResponse| me.user.is_some_and(|user| user.permissions.is_empty());
     !client.has_login() && client.who_am_i().await.is_ok_and(is_nobody)
-}
-
-/// A permission in the form in which the cluster keeps it, so that two can be compared.
-pub(crate) fn permission(right: Right, namespace: &str, name: &str, group: &str) -> Permission {
-    let (namespace, name, group) = match (right.is_cluster_wide(), namespace) {
-        (true, _) => ("*", "*", ""),
-        (_, "") => ("default", name, group),
-        _ => (namespace, name, group),
-    };
-    Permission {
-        right: right.into(),
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-        group: group.to_owned(),
-    }
 }
 
 /// Whether `own` allows all that `wanted` does.

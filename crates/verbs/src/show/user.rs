@@ -218,6 +218,7 @@ pub(crate) fn kind(kind: SecretKind) -> &'static str {
         SecretKind::Password => "password",
         SecretKind::Certificate => "certificate",
         SecretKind::AccessKey => "access key",
+        SecretKind::Oidc => "single sign-on",
     }
 }
 

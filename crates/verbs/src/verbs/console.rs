@@ -30,6 +30,10 @@ pub(super) async fn run(context: &Context, args: &args::Console) -> Result {
     if let Some(https) = &https {
         console = console.with_certificates(https.certificates.clone());
     }
+    if let Some(file) = &args.oidc_file {
+        let offering = console.with_providers(file.clone()).await;
+        console = offering.map_err(|error| Failure::Usage(error.to_string()))?;
+    }
     let address = console.address();
     let hint = console.hint().map(|hint| format!(" ({hint})"));
     let hint = hint.unwrap_or_default();

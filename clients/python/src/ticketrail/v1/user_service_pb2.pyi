@@ -110,6 +110,10 @@ class _SecretKindEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._Enu
     """A key with which AWS SDKs sign their requests to the SQS port. It works with no other protocol.
     Since release 0.4.0.
     """
+    SECRET_KIND_OIDC: _SecretKind.ValueType  # 5
+    """An identity at an OpenID Connect provider. A node adds it at that identity's first login.
+    Since release 0.5.0.
+    """
 
 class SecretKind(_SecretKind, metaclass=_SecretKindEnumTypeWrapper):
     """A kind of credential."""
@@ -125,6 +129,10 @@ SECRET_KIND_CERTIFICATE: SecretKind.ValueType  # 3
 SECRET_KIND_ACCESS_KEY: SecretKind.ValueType  # 4
 """A key with which AWS SDKs sign their requests to the SQS port. It works with no other protocol.
 Since release 0.4.0.
+"""
+SECRET_KIND_OIDC: SecretKind.ValueType  # 5
+"""An identity at an OpenID Connect provider. A node adds it at that identity's first login.
+Since release 0.5.0.
 """
 global___SecretKind = SecretKind
 

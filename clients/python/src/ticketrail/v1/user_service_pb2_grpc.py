@@ -13,7 +13,7 @@ class UserServiceStub(object):
     password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
     its connection. A call with neither is made by the user `anonymous`, who has all permissions
     until they are revoked. A node refuses a password or token on an unencrypted connection, unless
-    that is on loopback.
+    that is on loopback. With single sign-on, the token may be a provider's JWT.
 
     Any call of any service may fail with these errors:
 
@@ -99,7 +99,7 @@ class UserServiceServicer(object):
     password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
     its connection. A call with neither is made by the user `anonymous`, who has all permissions
     until they are revoked. A node refuses a password or token on an unencrypted connection, unless
-    that is on loopback.
+    that is on loopback. With single sign-on, the token may be a provider's JWT.
 
     Any call of any service may fail with these errors:
 
@@ -288,7 +288,7 @@ class UserService(object):
     password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
     its connection. A call with neither is made by the user `anonymous`, who has all permissions
     until they are revoked. A node refuses a password or token on an unencrypted connection, unless
-    that is on loopback.
+    that is on loopback. With single sign-on, the token may be a provider's JWT.
 
     Any call of any service may fail with these errors:
 

@@ -25,7 +25,7 @@ class UserServiceStub:
     password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
     its connection. A call with neither is made by the user `anonymous`, who has all permissions
     until they are revoked. A node refuses a password or token on an unencrypted connection, unless
-    that is on loopback.
+    that is on loopback. With single sign-on, the token may be a provider's JWT.
 
     Any call of any service may fail with these errors:
 
@@ -145,7 +145,7 @@ class UserServiceAsyncStub:
     password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
     its connection. A call with neither is made by the user `anonymous`, who has all permissions
     until they are revoked. A node refuses a password or token on an unencrypted connection, unless
-    that is on loopback.
+    that is on loopback. With single sign-on, the token may be a provider's JWT.
 
     Any call of any service may fail with these errors:
 
@@ -264,7 +264,7 @@ class UserServiceServicer(metaclass=abc.ABCMeta):
     password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
     its connection. A call with neither is made by the user `anonymous`, who has all permissions
     until they are revoked. A node refuses a password or token on an unencrypted connection, unless
-    that is on loopback.
+    that is on loopback. With single sign-on, the token may be a provider's JWT.
 
     Any call of any service may fail with these errors:
 

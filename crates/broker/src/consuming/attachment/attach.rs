@@ -131,6 +131,7 @@ impl Deliverer {
             wait: None,
             ended: false,
             left_in_order: false,
+            may_resume: false,
             right,
             checked_at: None,
         })

@@ -97,6 +97,8 @@ pub struct Attachment {
     ended: bool,
     /// Whether the client closed cleanly.
     left_in_order: bool,
+    /// Whether the client may resume the session although its login has ended.
+    may_resume: bool,
     right: ConsumerRight,
     /// The revision of the user's rights at the last successful check.
     checked_at: Option<u64>,
@@ -187,6 +189,13 @@ impl Attachment {
     /// counting a delivery.
     pub fn revoked(&self) -> impl Future<Output = Problem> + Send + use<> {
         self.right.clone().lost()
+    }
+
+    /// Keeps the session for its grace period if the login's JWT has expired, and returns whether it has.
+    pub(crate) fn keep_for_next_jwt(&mut self) -> bool {
+        let expiry = self.right.caller.jwt_expiry();
+        self.may_resume = expiry.is_some_and(|it| it <= Instant::now());
+        self.may_resume
     }
 
     /// Finishes a pending auto-ack and returns its batch. Those messages have left the queue, so they must be delivered even if the stream
@@ -423,6 +432,7 @@ impl Drop for Attachment {
         deliverer.log.hub.unserve(*session, owner.connection);
         if !self.ended {
             let how = match self.left_in_order {
+                _ if self.may_resume => Detach::InOrder,
                 // A user who lost the right cannot resume, so the leases are released without counting a delivery.
                 _ if !self.right.holds() => Detach::Release,
                 true => Detach::InOrder,

@@ -54,6 +54,15 @@ impl Authorization {
         header.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    pub(crate) fn set_token(&self, token: &str) -> Result<()> {
+        self.set(bearer(token, "the token")?);
+        Ok(())
+    }
+
+    fn set(&self, header: Header) {
+        *self.header.write().unwrap_or_else(PoisonError::into_inner) = header;
+    }
+
     pub(crate) fn accepted(&self) {
         self.has_worked.store(true, Relaxed);
     }
@@ -63,13 +72,11 @@ impl Authorization {
     /// A rotation may revoke the old token before it writes the new one. So if the old token used to work, this waits for the file to change.
     pub(crate) async fn renew(&self, refused: &Header) -> bool {
         let Some(path) = &self.token_file else {
-            return false;
+            return self.header() != *refused;
         };
         let deadline = Instant::now() + ROTATION_MAX;
         loop {
-            let read = bearer_in(path).map(|new| {
-                *self.header.write().unwrap_or_else(PoisonError::into_inner) = new;
-            });
+            let read = bearer_in(path).map(|new| self.set(new));
             if self.header() != *refused {
                 return true;
             }

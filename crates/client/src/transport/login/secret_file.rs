@@ -9,9 +9,10 @@ use ticketrail_tls::text;
 use super::invalid;
 use crate::error::Result;
 
-/// The maximum file size, which is above the longest password in UTF-16.
-const FILE_BYTES_MAX: usize = 4096;
-const TOKEN_PREFIX: &str = "trk1_";
+/// The maximum file size, which is above the longest JWT in UTF-16.
+const FILE_BYTES_MAX: usize = 32 << 10;
+/// Of our own tokens, and of a JWT.
+const TOKEN_PREFIXES: [&str; 2] = ["trk1_", "eyJ"];
 
 /// Reads the file's single line, without the line ending. Errors describe the file as `what`, and never quote its content.
 pub(super) fn read(path: &Path, what: &str) -> Result<String> {
@@ -47,5 +48,6 @@ pub(super) fn read(path: &Path, what: &str) -> Result<String> {
 /// Whether `path` looks like a token or a PEM key that was passed instead of a file name.
 pub(crate) fn is_a_secret(path: &Path) -> bool {
     let text = path.to_string_lossy();
-    text.trim_start().starts_with(TOKEN_PREFIX) || text.contains("-----")
+    let has = |prefix: &&str| text.trim_start().starts_with(prefix);
+    TOKEN_PREFIXES.iter().any(has) || text.contains("-----")
 }

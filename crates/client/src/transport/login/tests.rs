@@ -96,7 +96,7 @@ fn a_file_is_read_as_windows_writes_it() {
     ] {
         assert_eq!(read(bytes).unwrap(), "a ");
     }
-    for bytes in [&b"\n"[..], b"a\nb\n", b"a\0\0b", &[b'a'; 5000]] {
+    for bytes in [&b"\n"[..], b"a\nb\n", b"a\0\0b", &[b'a'; 40_000]] {
         assert_eq!(read(bytes).unwrap_err().reason(), INVALID_LOGIN);
     }
 }

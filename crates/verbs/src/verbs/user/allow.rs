@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use ticketrail_client::proto::{Permission, Right, UpdateUserRequest};
+use ticketrail_hints::permission;
 use ticketrail_views::json::user::permission_json;
 
 use super::patterns::{ExistingNames, check_not_expanded, doubts, is_file};
@@ -10,7 +11,7 @@ use crate::args::{By, Global, Permissions, Rights};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::invocation::command_line::in_same_place;
-use crate::invocation::rights::{overlaps, permission};
+use crate::invocation::rights::overlaps;
 use crate::show::user::{ANONYMOUS, grants};
 use crate::show::{self, quoted, user as shown};
 

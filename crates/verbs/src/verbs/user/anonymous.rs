@@ -118,7 +118,7 @@ mod tests {
     use ticketrail_client::proto::Secret;
 
     use super::*;
-    use crate::invocation::rights::permission;
+    use ticketrail_hints::permission;
 
     fn user(name: &str, rights: &[Right]) -> User {
         User {

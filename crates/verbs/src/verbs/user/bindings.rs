@@ -4,10 +4,11 @@ use ticketrail_client::Result;
 use ticketrail_client::proto::binding::Destination;
 use ticketrail_client::proto::list_bindings_request::Filter;
 use ticketrail_client::proto::{Permission, Right, User};
+use ticketrail_hints::permission;
 
 use super::named;
 use crate::invocation::Context;
-use crate::invocation::rights::{covers, matches, permission};
+use crate::invocation::rights::{covers, matches};
 use crate::show::name;
 
 /// How many such bindings are named.

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use ticketrail_client::proto::{Permission, Right, User};
+use ticketrail_client::proto::{Permission, User};
+use ticketrail_hints::Allow;
 
 use super::named;
-use crate::args::parse_right;
-use crate::invocation::rights::permission;
 use crate::show::user::grants;
 
 /// The contents of a users file: users and their permissions.
@@ -31,18 +30,6 @@ struct Declared {
     allow: Vec<Allow>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Allow {
-    rights: Vec<String>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    names: Vec<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    namespace: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    group: Option<String>,
-}
-
 /// A user as the file has it.
 #[derive(Debug)]
 pub(super) struct InFile {
@@ -61,7 +48,7 @@ impl UsersFile {
             description: user.description.clone(),
             disabled: user.disabled.then_some(true),
             max_connections: user.max_connections,
-            allow: Allow::all_of(&user.permissions),
+            allow: allows(&user.permissions),
         };
         let users = users.iter().map(|user| (user.name.clone(), declared(user)));
         Self {
@@ -103,72 +90,38 @@ impl UsersFile {
     }
 }
 
-impl Allow {
-    fn all_of(permissions: &[Permission]) -> Vec<Self> {
-        let mut all: Vec<Self> = Vec::new();
-        for grant in grants(permissions) {
-            let given = |text: &str| {
-                (!grant.is_cluster_wide() && !text.is_empty()).then(|| text.to_owned())
-            };
-            let one = Self {
-                rights: grant
-                    .rights
-                    .iter()
-                    .map(|right| right.word().to_owned())
-                    .collect(),
-                names: Vec::from_iter(given(grant.name)),
-                namespace: given(grant.namespace),
-                group: given(grant.group),
-            };
-            let is_alike = |other: &&mut Self| {
-                (&other.rights, &other.namespace, &other.group)
-                    == (&one.rights, &one.namespace, &one.group)
-            };
-            match all.iter_mut().find(is_alike) {
-                Some(alike) => alike.names.extend(one.names),
-                None => all.push(one),
-            }
-        }
-        all
-    }
-
-    fn permissions(&self, here: &str) -> Result<Vec<Permission>, String> {
-        let rights = self.rights.iter().map(|word| parse_right(word));
-        let rights = rights.collect::<Result<Vec<Right>, String>>()?;
-        let has_groups = |right: &Right| right.takes_groups();
-        let is_bare = self.names.is_empty() && self.namespace.is_none() && self.group.is_none();
-        let wide = rights
-            .iter()
-            .filter(|right| right.is_cluster_wide())
-            .count();
-        let wrong = if wide > 0 && wide == rights.len() && is_bare {
-            return Ok(rights
+fn allows(permissions: &[Permission]) -> Vec<Allow> {
+    let mut all: Vec<Allow> = Vec::new();
+    for grant in grants(permissions) {
+        let given =
+            |text: &str| (!grant.is_cluster_wide() && !text.is_empty()).then(|| text.to_owned());
+        let one = Allow {
+            rights: grant
+                .rights
                 .iter()
-                .map(|right| permission(*right, "", "", ""))
-                .collect());
-        } else if wide > 0 {
-            "`admin`, `backup`, `audit` and `impersonate` apply to the whole cluster: give them an `allow` of their own, with no other key"
-        } else if rights.is_empty() || self.names.is_empty() || self.names.contains(&String::new())
-        {
-            "each `allow` needs `rights` and `names`, such as names = [\"orders*\"]"
-        } else if self.group.is_some() && !rights.iter().all(has_groups) {
-            "`group` limits only the permissions consume and operate, with redrive and pause: give the others an `allow` of their own"
-        } else {
-            let namespace = self.namespace.as_deref().unwrap_or(here);
-            let group = self.group.as_deref().unwrap_or_default();
-            let on = |name| {
-                rights
-                    .iter()
-                    .map(move |right| permission(*right, namespace, name, group))
-            };
-            return Ok(self.names.iter().map(String::as_str).flat_map(on).collect());
+                .map(|right| right.word().to_owned())
+                .collect(),
+            names: Vec::from_iter(given(grant.name)),
+            namespace: given(grant.namespace),
+            group: given(grant.group),
         };
-        Err(wrong.to_owned())
+        let is_alike = |other: &&mut Allow| {
+            (&other.rights, &other.namespace, &other.group)
+                == (&one.rights, &one.namespace, &one.group)
+        };
+        match all.iter_mut().find(is_alike) {
+            Some(alike) => alike.names.extend(one.names),
+            None => all.push(one),
+        }
     }
+    all
 }
 
 #[cfg(test)]
 mod tests {
+    use ticketrail_client::proto::Right;
+    use ticketrail_hints::permission;
+
     use super::*;
 
     #[test]

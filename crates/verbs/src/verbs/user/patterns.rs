@@ -126,7 +126,7 @@ mod tests {
     use ticketrail_client::proto::Right;
 
     use super::*;
-    use crate::invocation::rights::permission;
+    use ticketrail_hints::permission;
 
     fn words(line: &str) -> Vec<String> {
         line.split(' ').map(str::to_owned).collect()
