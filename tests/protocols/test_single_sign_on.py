@@ -100,7 +100,9 @@ WRONG = {
     "signature fits none": lambda it: it.token("ada").rpartition(".")[0] + "." + it.token("eve").rpartition(".")[2],
     "is damaged": lambda it: it.token("ada")[:100],
     "longer than": lambda it: it.token("ada", padding="x" * 9_500),
-    "no rule of provider `company` matches `eve`": lambda it: it.token("eve", groups=["guests"]),
+    "no rule of provider `company` matches `eve`; its `groups` is `guests`": lambda it: it.token(
+        "eve", groups=["guests"]
+    ),
 }
 
 
@@ -111,6 +113,10 @@ def test_a_wrong_token_is_refused_and_the_log_names_the_cause(site, provider, ca
     wait_for(lambda: cause in site.node.log())
     assert token[-40:] not in site.node.log()
     assert "company/eve" not in site.cli("user", "list")
+
+
+def test_an_opaque_token_is_told_apart(site):
+    assert "use its ID token" in refusal(site, "2YotnFZFEjr1zCsicMWpAA")
 
 
 def test_a_token_needs_tls(site):
@@ -166,6 +172,9 @@ def test_an_administrator_adds_to_the_rules_and_locks_out(site, provider):
     token = provider.token("alan")
     assert site.as_(token, "queue", "create", "other").returncode == 0
     assert "no rule" in refusal(site, provider.token("alan", groups=[]))
+    assert "configure, and by rules" in site.cli("user", "list")
+    assert "the rules in" in site.cli("user", "show", "company/alan")
+    assert "the rules in" in site.cli("user", "explain", "company/alan", "peek", "user-1", check=False)
     (secret,) = json.loads(site.cli("--output=json", "user", "show", "company/alan"))["secrets"]
     ending = site.as_(site.env["TICKETRAIL_TOKEN"], "user", "end-secret", "company/alan", secret["id"])
     assert "disable the user" in ending.stderr

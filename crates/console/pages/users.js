@@ -68,7 +68,7 @@ function userCells({ name, description, disabled, max_connections: connections, 
   return [
     [h("a", { href: `/users/audit?${new URLSearchParams({ user: name })}` }, named(name)), disabled && h("b", { class: "bad" }, " disabled"),
       description !== "" && h("small", {}, named(description)), connections > 0 && h("small", {}, `at most ${many(connections, "connection")} on a node`)],
-    items(permissions.map(permissionWords), "none"),
+    items([...permissions.map(permissionWords), ...(secrets.some(({ kind }) => kind === "single sign-on") ? ["those of the rules of single sign-on"] : [])], "none"),
     items(secrets.map(secretWords), name === "anonymous" ? "none needed: it stands for unauthenticated clients" : "none, so it cannot authenticate"),
   ];
 }

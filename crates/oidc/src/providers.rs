@@ -1,5 +1,6 @@
 //! The verification of a token, and the reload of the file.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -16,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use crate::fetch::quoted;
 use crate::keys::{Key, Keys};
 use crate::limits::{CLOCK_SKEW_MAX, LIFETIME_MAX, RELOAD_EVERY, TOKEN_BYTES_MAX};
-use crate::rules::values;
+use crate::rules::{Rule, values};
 use crate::settings::{Provider, Settings};
 use crate::signatures::{self, sha256};
 
@@ -254,12 +255,18 @@ fn identity(provider: &Provider, claims: Value, key: &Key) -> Result<Identity, S
     let mut names = (provider.user_claims.iter()).flat_map(|name| values(&claims, name));
     let name = names.find(|it| !it.is_empty()).unwrap_or(subject.clone());
     if !provider.rules.iter().any(|rule| rule.matches(&claims)) {
-        let keys = claims.as_object().into_iter().flat_map(|all| all.keys());
+        let asked = BTreeSet::from_iter(provider.rules.iter().flat_map(Rule::claim_names));
+        let found = |name| {
+            format!(
+                "; its `{name}` is {}",
+                quoted(&values(&claims, name).join(", "))
+            )
+        };
         return Err(format!(
-            "no rule of provider `{}` matches {}, whose token has the claims {}; an administrator can add one",
+            "no rule of provider `{}` matches {}{}",
             provider.name,
             quoted(&name),
-            quoted(&Vec::from_iter(keys.cloned()).join(", "))
+            String::from_iter(asked.into_iter().map(found))
         ));
     }
     let both = json!([provider.server.issuer, subject]).to_string();

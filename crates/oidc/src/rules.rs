@@ -65,6 +65,10 @@ fn pattern(written: &toml::Value) -> Result<String, &'static str> {
 }
 
 impl Rule {
+    pub(crate) fn claim_names(&self) -> impl Iterator<Item = &str> {
+        self.claims.iter().map(|(name, _)| name.as_str())
+    }
+
     pub(crate) fn matches(&self, claims: &Value) -> bool {
         self.claims.iter().all(|(name, patterns)| {
             let is_wanted = |value: &String| patterns.iter().any(|it| matches(it, value));

@@ -331,8 +331,8 @@ fn setting_of(flag: &str) -> String {
     match words.split_once('_') {
         Some(("log", "level")) => "log.filter".to_owned(),
         Some((
-            section @ ("activemq" | "amqp" | "console" | "kafka" | "log" | "metrics" | "redis"
-            | "sqs" | "tls"),
+            section @ ("activemq" | "users" | "amqp" | "console" | "kafka" | "log" | "metrics"
+            | "redis" | "sqs" | "tls"),
             rest,
         )) => {
             format!("{section}.{rest}")

@@ -243,6 +243,9 @@ impl Access {
         let Some(hash) = TokenHash::of(token) else {
             let problem = match is_meant_as_token(token) {
                 true => Problem::token_damaged(token.chars().count(), TOKEN_CHARS),
+                false if self.oidc.is_some() => Problem::jwt_refused(
+                    "this text is no JWT, nor a Ticketrail token. If the provider's access tokens are opaque, use its ID token",
+                ),
                 false => Problem::no_token(),
             };
             return Err(Failure::new("the token is incomplete, or none", problem));

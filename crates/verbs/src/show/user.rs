@@ -131,11 +131,28 @@ pub(crate) fn permissions(user: &User) -> String {
     table_of(&titles, &rows.collect::<Vec<_>>(), &["GROUPS"])
 }
 
+/// Says, after `separator`, that a user of single sign-on has more permissions than its own. Empty for any other user.
+pub(crate) fn note_on_rules(user: &User, separator: &str) -> String {
+    let note = "the rules in `users.oidc_file` may add permissions to its tokens, which `ticketrail whoami` shows";
+    match has_single_sign_on(user) {
+        true => format!("{separator}{note}"),
+        false => String::new(),
+    }
+}
+
+fn has_single_sign_on(user: &User) -> bool {
+    user.secrets.iter().any(|it| it.kind() == SecretKind::Oidc)
+}
+
 pub(crate) fn list(users: &[User], clock: Clock) -> String {
     let rows = users.iter().map(|user| {
         [
             name(&user.name),
-            or_dash(rights(&rights_of(user), ", ")),
+            match (rights(&rights_of(user), ", "), has_single_sign_on(user)) {
+                (own, false) => or_dash(own),
+                (own, true) if own.is_empty() => "by rules".to_owned(),
+                (own, true) => format!("{own}, and by rules"),
+            },
             or_dash(secrets_in_short(user, clock)),
             if user.disabled { "disabled" } else { "" }.to_owned(),
             name(&user.description),

@@ -12,7 +12,7 @@ use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::invocation::command_line::in_same_place;
 use crate::invocation::rights::overlaps;
-use crate::show::user::{ANONYMOUS, grants};
+use crate::show::user::{ANONYMOUS, grants, note_on_rules};
 use crate::show::{self, quoted, user as shown};
 
 pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
@@ -320,7 +320,8 @@ pub(super) async fn explain(
             .iter()
             .map(|one| one.command("allow", name, here))
             .collect();
-        format!("no: {user} may not {what}\n  {its}\n  to allow it: {allow}")
+        let rules = note_on_rules(&context.client.user(name).await?, "\n  but ");
+        format!("no: {user} may not {what}\n  {its}{rules}\n  to allow it: {allow}")
     };
     let object = json!({
         "user": name,

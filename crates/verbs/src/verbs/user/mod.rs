@@ -124,7 +124,7 @@ async fn show(context: &Context, name: &str) -> Result {
     };
     let parts = [
         show::pairs(&shown::pairs(&user)),
-        shown::permissions(&user),
+        shown::permissions(&user) + &shown::note_on_rules(&user, "\n"),
         secrets,
     ];
     context.show.line(&parts.join("\n\n"))?;
