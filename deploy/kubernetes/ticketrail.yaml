@@ -8,7 +8,7 @@
 #     TICKETRAIL_ENDPOINTS=ticketrail-1.ticketrail-nodes.NAMESPACE.svc:7400,ticketrail-2.ticketrail-nodes.NAMESPACE.svc:7400,ticketrail-3.ticketrail-nodes.NAMESPACE.svc:7400
 #
 # This file alone encrypts nothing: kustomization.yaml adds TLS, and ../kubernetes-secure also authentication.
-# docs/kubernetes.md explains clients, upgrades, lost disks and adding nodes.
+# docs/kubernetes-manifests.md explains clients, upgrades, lost disks and adding nodes.
 ---
 # The nodes find each other here, also before they are ready. Otherwise a cluster that lost its majority could never regain it.
 apiVersion: v1

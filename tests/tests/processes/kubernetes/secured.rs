@@ -30,7 +30,7 @@ pub(super) async fn only_the_administrator_gets_in(resources: &[Value]) {
     let plaintext = format!("--endpoints {}", endpoints.join(","));
     let tls = format!("{plaintext} --ca ticketrail-ca.pem");
     let outside = |arguments: String| run(&mut pods.ticketrail(&arguments));
-    let page = fs::read_to_string(root().join("docs/kubernetes.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/kubernetes-manifests.md")).unwrap();
     let (_, issue_token) = page.split_once("exec ticketrail-1 -- ticketrail ").unwrap();
     let (issue_token, _) = issue_token.split_once(" > ").unwrap();
 
