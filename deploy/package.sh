@@ -2,7 +2,7 @@
 # Builds the Debian package: the binary, its service and user, the backup timer, files for monitoring and HAProxy, manual pages and completions.
 #
 #     deploy/package.sh                                  # ticketrail_0.5.0_amd64.deb, say; builds the binary first
-#     deploy/package.sh --program FILE --to DIRECTORY    # packages a binary that is already built
+#     deploy/package.sh --program FILE --to DIRECTORY    # packages a binary that is already built, for amd64 or arm64
 #
 # The package runs on the Debian that it was made on, and on newer ones. The script prints the name of its file.
 set -euo pipefail
@@ -24,13 +24,17 @@ if ! command -v dpkg-deb >/dev/null 2>&1; then
     say "dpkg-deb is missing: build the package on Debian or a derivative"
     exit 1
 fi
-if [ -z "$program" ]; then
-    cargo build --profile production --locked --bin ticketrail >&2
-    program=${CARGO_TARGET_DIR:-target}/production/ticketrail
-fi
+[ -n "$program" ] || program=$(deploy/build.sh "$(dpkg --print-architecture)")
 
-version=$("$program" --version | awk '{ print $2 }')
-architecture=$(dpkg --print-architecture)
+# The field e_machine of its ELF header.
+case $(od -An -j18 -N1 -tx1 "$program") in
+    ' 3e') architecture=amd64 machine=x86_64 ;;
+    ' b7') architecture=arm64 machine=aarch64 ;;
+    *) say "$program is no binary for amd64 or arm64"; exit 2 ;;
+esac
+run=("$program")
+[ "$machine" = "$(uname -m)" ] || run=("qemu-$machine" -L "/usr/$machine-linux-gnu" "$program")
+version=$("${run[@]}" --version | awk '{ print $2 }')
 # The newest version of the C library that the program asks for.
 libc=$(grep -aoE 'GLIBC_2\.[0-9]+' "$program" | sort -uV | tail -n 1)
 
@@ -52,11 +56,11 @@ install -m 0644 LICENSE "$root/usr/share/doc/ticketrail/copyright"
 install -m 0644 CHANGELOG.md "$root/usr/share/doc/ticketrail/CHANGELOG.md"
 install -d "$root/usr/share/man/man1" "$root/usr/share/bash-completion/completions" \
     "$root/usr/share/zsh/vendor-completions" "$root/usr/share/fish/vendor_completions.d"
-"$program" man "$root/usr/share/man/man1" >/dev/null
+"${run[@]}" man "$root/usr/share/man/man1" >/dev/null
 gzip -9n "$root"/usr/share/man/man1/*
-"$program" completions bash >"$root/usr/share/bash-completion/completions/ticketrail"
-"$program" completions zsh >"$root/usr/share/zsh/vendor-completions/_ticketrail"
-"$program" completions fish >"$root/usr/share/fish/vendor_completions.d/ticketrail.fish"
+"${run[@]}" completions bash >"$root/usr/share/bash-completion/completions/ticketrail"
+"${run[@]}" completions zsh >"$root/usr/share/zsh/vendor-completions/_ticketrail"
+"${run[@]}" completions fish >"$root/usr/share/fish/vendor_completions.d/ticketrail.fish"
 
 install -d "$root/DEBIAN"
 echo /etc/needrestart/conf.d/ticketrail.conf >"$root/DEBIAN/conffiles"
