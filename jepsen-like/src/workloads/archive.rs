@@ -1,5 +1,7 @@
 //! Part of every run with `--archive`: a stream that has left the disks, and is replayed from old offsets with and without groups.
 
+use std::ops::Range;
+
 use rand::RngExt as _;
 use ticketrail_checker::history::{Action, Evidence, Rules};
 use ticketrail_proto::v1::{
@@ -52,6 +54,8 @@ pub(super) async fn start(load: &mut Load, bucket_fails: bool) {
     for id in members {
         admin.pinned = Some(id);
         while !(admin.view().await.and_then(|it| it.archive)).is_some_and(|it| it.is_offloaded) {
+            // The log is purged only up to the older of two snapshots, and an idle cluster takes no further one.
+            publish_large(admin, 20).await;
             admin.pace(100).await;
         }
     }
@@ -76,12 +80,13 @@ async fn publish_large(client: &mut Client, count: usize) {
 }
 
 async fn read_at_random(mut client: Client) {
-    let mut retained = 0..RETAINED;
+    // Unknown at first, and after retention has passed it.
+    let mut retained: Option<Range<u64>> = None;
     while client.pace(100).await {
-        let from = client.rng.random_range(retained.clone());
-        match read_page(&mut client, STREAM, Some(from), PAGE_MESSAGES).await {
-            Ok(page) => retained = page.first_offset..page.end_offset,
-            Err(reason) if reason == "POSITION_OUT_OF_RANGE" => retained.start = from,
+        let from = retained.clone().map(|it| client.rng.random_range(it));
+        match read_page(&mut client, STREAM, from, PAGE_MESSAGES).await {
+            Ok(page) => retained = Some(page.first_offset..page.end_offset),
+            Err(reason) if reason == "POSITION_OUT_OF_RANGE" => retained = None,
             Err(_) => {}
         }
     }
