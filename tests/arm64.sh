@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
 # Builds the release's files for ARM64 on an x86-64 machine, and tests the packaged binary under qemu-user.
 #
-# It is built with the profile in TICKETRAIL_PROFILE, by default `dev`. The x86-64 nodes run TICKETRAIL_BIN, or the debug build.
+# It is built with the profile in TICKETRAIL_PROFILE, by default `release`: an emulated debug build misses the tests' deadlines.
+# The x86-64 nodes run TICKETRAIL_BIN, or the debug build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 native=$(realpath "${TICKETRAIL_BIN:-$target/debug/ticketrail}")
 rust=1.94.0
 
-built=$(CARGO_TARGET_DIR=$target/arm64 .ci/with-conda rust=$rust,rust-std-aarch64-unknown-linux-gnu=$rust deploy/build.sh arm64 "${TICKETRAIL_PROFILE:-dev}")
+built=$(CARGO_TARGET_DIR=$target/arm64 .ci/with-conda rust=$rust,rust-std-aarch64-unknown-linux-gnu=$rust deploy/build.sh arm64 "${TICKETRAIL_PROFILE:-release}")
 work=$(mktemp -d)
 trap 'rm -rf --one-file-system "$work"' EXIT
 strip -o "$work/amd64" "$native"
