@@ -112,6 +112,13 @@ def test_another_protocol_is_answered_with_the_supported_one(node, greeting):
         assert raw.input.read() == GREETING
 
 
+@pytest.mark.differs  # RabbitMQ checks the secret.
+def test_an_anonymous_client_may_update_its_secret_twice_without_waiting(raw):
+    raw.send(2 * method(Connection.UpdateSecret("new", "renewal"), 0) + method(Channel.Open(), 2))
+    for answer in Connection.UpdateSecretOk, Connection.UpdateSecretOk, Channel.OpenOk:
+        raw.expect(answer)
+
+
 def test_a_message_may_arrive_byte_by_byte(raw, channel):
     for byte in publish("jobs", b"torn"):
         raw.send(bytes([byte]))

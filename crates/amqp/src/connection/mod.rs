@@ -186,7 +186,7 @@ struct Connection<'a> {
     socket: &'a mut Socket,
     channels: Channels<'a>,
     blocked: watch::Receiver<Option<Blocked>>,
-    /// A `connection.update-secret` that is being checked.
+    /// A `connection.update-secret` that is being checked. The frames behind it wait for its permissions.
     renewal: Option<BoxFuture<'a, Result<(), Exception>>>,
     was_blocked: bool,
 }
@@ -235,7 +235,8 @@ impl Connection<'_> {
             true => shared.connection.publish.max() as usize,
             false => limits::BACKLOG_BYTES_MAX,
         };
-        shared.backlog.get() < backlog_max
+        self.renewal.is_none()
+            && shared.backlog.get() < backlog_max
             && shared.output.waiting_bytes()
                 < limits::OUTPUT_BYTES_MAX + shared.gateway.limits.body_bytes_max
     }
@@ -331,9 +332,7 @@ impl Connection<'_> {
         let exception = match payload {
             Payload::Heartbeat => return Ok(()),
             Payload::Method(Method::ConnectionClose(_)) => return Err(End::Closed),
-            Payload::Method(method @ Method::ConnectionUpdateSecret(update))
-                if self.renewal.is_none() =>
-            {
+            Payload::Method(method @ Method::ConnectionUpdateSecret(update)) => {
                 let (ids, secret) = (method.ids(), update.new_secret.0.clone());
                 let renewal = self.shared.update_secret(secret);
                 self.renewal = Some(renewal.map_err(move |it| it.caused_by(ids)).boxed());
