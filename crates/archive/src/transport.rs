@@ -16,10 +16,9 @@ use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
     HttpResponse, HttpService,
 };
-use ticketrail_tls::{Connector, Stream, Trust, connect_tcp};
+use ticketrail_tls::{Trust, connect_http1};
 use tokio::time::timeout;
 
-const CONNECT_WAIT_MAX: Duration = Duration::from_secs(5);
 /// How long the store may be silent.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 /// An upload gets more time, as if it ran at this rate.
@@ -50,17 +49,7 @@ impl Transport {
     }
 
     async fn connect(&self, host: &str, port: u16, is_tls: bool) -> io::Result<Sender> {
-        let address = format!("{host}:{port}");
-        let stream = if is_tls {
-            let connector = Connector::new(self.trust.clone(), Some(host.trim_matches(['[', ']'])));
-            connector
-                .map_err(io::Error::other)?
-                .connect_http1(&address)
-                .await
-                .map_err(io::Error::other)?
-        } else {
-            Stream::plain(connect_tcp(&address, CONNECT_WAIT_MAX).await?)
-        };
+        let stream = connect_http1(host, port, is_tls.then(|| self.trust.clone())).await?;
         let (sender, connection) = handshake(TokioIo::new(stream))
             .await
             .map_err(io::Error::other)?;

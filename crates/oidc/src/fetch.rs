@@ -12,7 +12,7 @@ use hyper::client::conn::http1::handshake;
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use ticketrail_tls::{Connector, Stream, connect_tcp};
+use ticketrail_tls::connect_http1;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use url::{Position, Url};
@@ -92,16 +92,13 @@ impl Server {
         url: &Url,
         request: Request<Full<Bytes>>,
     ) -> Result<(StatusCode, Bytes), Box<dyn Error + Send + Sync>> {
-        let host = url.host_str().unwrap_or_default();
-        let address = format!("{host}:{}", url.port_or_known_default().unwrap_or_default());
-        let stream = if url.scheme() == "https" {
-            let server = self.clone();
-            let trust = spawn_blocking(move || server.trust()).await??;
-            let connector = Connector::new(trust, Some(host.trim_matches(['[', ']'])))?;
-            connector.connect_http1(&address).await?
-        } else {
-            Stream::plain(connect_tcp(&address, REQUEST_TIME_MAX).await?)
+        let server = self.clone();
+        let trust = match url.scheme() {
+            "https" => Some(spawn_blocking(move || server.trust()).await??),
+            _ => None,
         };
+        let port = url.port_or_known_default().unwrap_or_default();
+        let stream = connect_http1(url.host_str().unwrap_or_default(), port, trust).await?;
         let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
         let mut answer = pin!(async move {
             let (head, body) = sender.send_request(request).await?.into_parts();

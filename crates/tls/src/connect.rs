@@ -81,15 +81,6 @@ impl Connector {
         self.connect_for(ClientProtocol::Grpc.alpn(), address).await
     }
 
-    /// Like [`Self::connect`], for a server that speaks HTTP/1.1.
-    ///
-    /// # Errors
-    /// See [`HandshakeFailure`].
-    #[doc(hidden)]
-    pub async fn connect_http1(&self, address: &str) -> Result<Stream<TcpStream>, HandshakeError> {
-        self.connect_for(None, address).await
-    }
-
     async fn connect_for(
         &self,
         alpn: Option<&[u8]>,
@@ -181,6 +172,27 @@ impl Certificates {
             shown: Shown::Node(self.clone()),
         }
     }
+}
+
+/// Connects to a server that speaks HTTP/1.1, with TLS if `trust` is given. `host` is written as in a URL.
+///
+/// # Errors
+/// The server cannot be reached, or the handshake fails.
+#[doc(hidden)]
+pub async fn connect_http1(
+    host: &str,
+    port: u16,
+    trust: Option<Trust>,
+) -> io::Result<Stream<TcpStream>> {
+    let address = format!("{host}:{port}");
+    let Some(trust) = trust else {
+        let stream = connect_tcp(&address, limits::CONNECT_WAIT_MAX);
+        return stream.await.map(Stream::plain);
+    };
+    let connector = Connector::new(trust, Some(host.trim_matches(['[', ']'])));
+    let connector = connector.map_err(io::Error::other)?;
+    let stream = connector.connect_for(None, &address).await;
+    stream.map_err(io::Error::other)
 }
 
 /// Connects to `host:port` with `TCP_NODELAY`. `wait` is split among the host's addresses, so an unresponsive one cannot use it all up.

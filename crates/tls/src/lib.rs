@@ -45,7 +45,7 @@ pub use accept::settings::Settings;
 pub use accept::{ClientProtocol, NodeProtocol, begins_with_tls};
 #[doc(hidden)]
 pub use coalescing::Coalescing;
-pub use connect::{Connector, connect_tcp};
+pub use connect::{Connector, connect_http1, connect_tcp};
 pub use error::{Error, HandshakeError, HandshakeFailure};
 pub use identity::ClientIdentity;
 pub use identity::KeyPair;
