@@ -72,7 +72,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "verbs",
         &[
-            "client", "views", "console", "tls", "hints", "rabbitmq", "azure",
+            "client", "views", "console", "tls", "hints", "rabbitmq", "azure", "oidc",
         ],
     ),
     (

@@ -43,8 +43,6 @@ pub(crate) struct Token(String);
 
 impl Token {
     const PREFIX: &str = "trk1_";
-    /// A shorter text with two dots is the name of a file.
-    const JWT_BYTES_MIN: usize = 150;
 
     /// Parses a token from a file's contents or from user input. The error names `source`, and never quotes `text`.
     pub(crate) fn read(text: &str, source: &str) -> Result<Self> {
@@ -68,10 +66,7 @@ impl Token {
 
     /// Whether the text looks like a token. Only the cluster knows whether it is complete.
     pub(crate) fn is_one(text: &str) -> bool {
-        let is_jwt = text.starts_with("ey")
-            && text.split('.').count() == 3
-            && text.len() > Self::JWT_BYTES_MIN;
-        (text.starts_with(Self::PREFIX) || is_jwt)
+        (text.starts_with(Self::PREFIX) || ticketrail_oidc::is_jwt(text))
             && text.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
