@@ -190,6 +190,15 @@ def test_a_repeated_receive_fails_as_the_first_did(archived):
                 ConsumerServiceStub(channel).Receive(request, timeout=10)
 
 
+def test_a_reader_is_told_of_a_damaged_pack(archived):
+    cluster, store, client = archived
+    for pack in store.path.glob("*/packs/*"):
+        pack.write_bytes(pack.read_bytes()[:-100] + bytes(100))
+    cluster.nodes[0].start()
+    with pytest.raises(redis.ResponseError, match="missing or damaged.*archive verify"):
+        client.xrange("events", count=1)
+
+
 def enabled(cluster, store):
     """Returns the cluster's folder, once a restore point has its one message."""
     cluster.cli("queue", "create", "events", "--kind=stream", "--keep=forever")

@@ -21,7 +21,7 @@ use ticketrail_core::{BodyRef, Grant, MessageHeaders, Offset, PartitionRun, Posi
 use ticketrail_proto::batch::UNPACKED_BYTES_MAX;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, Bodies as EntryBodies, Items, StoredBody};
-use ticketrail_raft::Replica;
+use ticketrail_raft::{ArchiveError, Replica};
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::archived::Archived;
@@ -70,8 +70,8 @@ pub(crate) struct Entry {
 pub(crate) enum NotRead {
     /// The disk has not answered yet.
     Late,
-    /// The archive has failed, as the text says. Even a missing object may come back, so no message is given up for this.
-    Unavailable(String),
+    /// The archive has failed. Even a missing object may come back, so no message is given up for this.
+    Unavailable(ArchiveError),
     /// The message will never be readable.
     Unreadable(Unreadable),
 }
@@ -290,9 +290,10 @@ impl Bodies {
             return from_disk().await;
         };
         let archived = Box::pin(timeout_at(until, self.archived.read(&pack, body, count))).await;
+        let late = |_| Err(ArchiveError::Bucket("it did not answer in time".to_owned()));
         let archived = archived
-            .map_err(|_| NotRead::Unavailable("the bucket did not answer in time".to_owned()))?;
-        let archived = archived.map_err(|error| NotRead::Unavailable(error.to_string()))?;
+            .unwrap_or_else(late)
+            .map_err(NotRead::Unavailable)?;
         archived.map_or(read, Ok)
     }
 
@@ -441,8 +442,13 @@ impl NotRead {
             .retry_after(LATE_RETRY_AFTER),
             Self::Unavailable(why) => {
                 // The cause may name the bucket, which only administrators see.
-                tracing::debug!(error = why, "archived messages cannot be read");
-                let message = "these messages are in the archive, which this node cannot read now; try again, and see `ticketrail archive status`";
+                tracing::debug!(error = %why, "archived messages cannot be read");
+                let message = match why {
+                    ArchiveError::Missing(_) | ArchiveError::Damaged(_) => {
+                        "these messages are in the archive, whose object for them is missing or damaged; an administrator can check it: ticketrail archive verify"
+                    }
+                    _ => "these messages are in the archive, which this node cannot read now; try again, and see `ticketrail archive status`",
+                };
                 let problem = Problem::new(Reason::Overloaded, message).with(ARCHIVE_KEY, "unavailable");
                 problem.retry_after(LATE_RETRY_AFTER)
             }
