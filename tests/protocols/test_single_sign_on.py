@@ -197,6 +197,20 @@ def test_open_connections_follow_the_rules_and_a_broken_file_changes_nothing(sit
             site.change_rules(WORKERS)
 
 
+def test_a_rule_gives_a_home_unless_the_user_has_its_own(site):
+    rule = WORKERS.replace("] }]", '], namespace = "*" }]') + 'home = "of-rule"\n'
+    user = site.access()
+    try:
+        site.change_rules(rule)
+        for namespace in "of-rule", "own":
+            site.cli("namespace", "create", namespace)
+        site.cli("queue", "show", RawKafka.create(user), "--namespace=of-rule")
+        site.cli("user", "update", name_of(site, user.token), "--home=own")
+        site.cli("queue", "show", RawKafka.create(user), "--namespace=own")
+    finally:
+        site.change_rules(WORKERS)
+
+
 def test_pika_renews_its_token_and_its_consumer_goes_on(site, provider):
     user = site.access()
     queue, short = Amqp.create(user), provider.token(user.user, SHORT_S)

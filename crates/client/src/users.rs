@@ -37,6 +37,9 @@ impl Client {
         request: v1::CreateUserRequest,
     ) -> Result<v1::CreateUserResponse> {
         self.check_secret(request.secret.as_ref()).await?;
+        if !request.home.is_empty() {
+            self.check_field_of_0_5_0("home").await?;
+        }
         self.call_newer(USER_CALL, Repeat::IfNothingDone, request)
             .await
     }
@@ -78,6 +81,9 @@ impl Client {
         &self,
         request: v1::UpdateUserRequest,
     ) -> Result<v1::UpdateUserResponse> {
+        if request.home.is_some() {
+            self.check_field_of_0_5_0("home").await?;
+        }
         self.call_newer(USER_CALL, Repeat::Always, request).await
     }
 

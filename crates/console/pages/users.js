@@ -63,11 +63,12 @@ function usersOf(found) {
 }
 
 /** @param {any} user */
-function userCells({ name, description, disabled, max_connections: connections, permissions, secrets }) {
+function userCells({ name, description, disabled, max_connections: connections, home, permissions, secrets }) {
   const items = (/** @type {any[]} */ all, /** @type {string} */ none) => (all.length > 0 ? h("ul", {}, all.map((one) => h("li", {}, one))) : none);
   return [
     [h("a", { href: `/users/audit?${new URLSearchParams({ user: name })}` }, named(name)), disabled && h("b", { class: "bad" }, " disabled"),
-      description !== "" && h("small", {}, named(description)), connections > 0 && h("small", {}, `at most ${many(connections, "connection")} on a node`)],
+      description !== "" && h("small", {}, named(description)), home !== "" && h("small", {}, "home namespace ", named(home)),
+      connections > 0 && h("small", {}, `at most ${many(connections, "connection")} on a node`)],
     items([...permissions.map(permissionWords), ...(secrets.some(({ kind }) => kind === "single sign-on") ? ["those of the rules of single sign-on"] : [])], "none"),
     items(secrets.map(secretWords), name === "anonymous" ? "none needed: it stands for unauthenticated clients" : "none, so it cannot authenticate"),
   ];

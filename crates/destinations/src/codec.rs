@@ -115,8 +115,8 @@ pub struct Wire {
     pub upkeep: Option<Upkeep>,
 }
 
-/// Work in a namespace that goes on while a port is served.
-pub type Upkeep = fn(&Gateway, &str) -> BoxFuture<'static, Infallible>;
+/// Work that goes on while a port is served.
+pub type Upkeep = fn(&Arc<Gateway>) -> BoxFuture<'static, Infallible>;
 
 /// The node's limits.
 #[derive(Clone, Copy, Debug)]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ticketrail_broker::{CallKind, Credentials};
+use ticketrail_broker::{CallKind, Caller, Credentials};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::{Admitted, Call, Gateway};
 use ticketrail_proto::error::Problem;
@@ -21,6 +21,15 @@ pub struct Port {
 }
 
 impl Port {
+    /// This connection, in the home of a caller that has one.
+    #[must_use]
+    pub fn for_caller(&self, caller: &Caller) -> Self {
+        Self {
+            namespace: caller.namespace_or(&self.namespace).into(),
+            ..self.clone()
+        }
+    }
+
     /// The name of a method in the metrics.
     #[must_use]
     pub fn method(&self, name: &str) -> String {

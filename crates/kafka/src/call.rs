@@ -120,7 +120,9 @@ impl Call {
     }
 
     pub(crate) fn namespace(&self) -> &str {
-        &self.settings().namespace
+        self.broker
+            .caller()
+            .namespace_or(&self.settings().namespace)
     }
 
     pub(crate) fn partition<'a>(&'a self, topic: &'a str, index: i32) -> PartitionRef<'a> {

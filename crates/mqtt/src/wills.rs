@@ -3,8 +3,9 @@
 //! Three may end a will: its connection, the client's next connection, and any node that finds it without its lock. Each uses one
 //! transaction with the will's request id. So it is published once, and never after a message of the client's next connection.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use ticketrail_broker::{AuthorizedBroker, Name, NewMessage, Trace, Values};
@@ -18,6 +19,8 @@ use tokio::time::sleep;
 use crate::limits::ORPHANS_LOOK_EVERY;
 use crate::publication::{Publication, request_of};
 use crate::session::RETAINED;
+
+const WILLS: &str = "mqtt/wills";
 
 type Result<T = ()> = std::result::Result<T, Refusal>;
 
@@ -90,17 +93,21 @@ impl Will {
 }
 
 /// Publishes the wills whose connections could not, mostly because their node has died.
-pub(crate) fn publish_orphans(
-    gateway: &Gateway,
-    namespace: &str,
-) -> BoxFuture<'static, Infallible> {
-    let wills = Wills::new(gateway, namespace);
+pub(crate) fn publish_orphans(gateway: &Arc<Gateway>) -> BoxFuture<'static, Infallible> {
+    let gateway = Arc::clone(gateway);
     Box::pin(async move {
-        let (mut locks, mut from) = (BTreeSet::new(), Offset(0));
+        let mut known = BTreeMap::new();
         loop {
             sleep(ORPHANS_LOOK_EVERY).await;
-            // After a failure, the next round tries again.
-            drop(wills.look_for_orphans(&mut locks, &mut from).await);
+            let mut before = std::mem::take(&mut known);
+            for namespace in gateway.broker_for_own_work().namespaces_with_values(WILLS) {
+                let (mut locks, mut from) =
+                    (before.remove(&namespace)).unwrap_or((BTreeSet::new(), Offset(0)));
+                let wills = Wills::new(&gateway, &namespace);
+                // After a failure, the next round tries again.
+                drop(wills.look_for_orphans(&mut locks, &mut from).await);
+                known.insert(namespace, (locks, from));
+            }
         }
     })
 }
@@ -111,7 +118,7 @@ impl Wills {
         Self {
             node: broker.authorized_for(&broker.own_caller()),
             namespace: namespace.to_owned(),
-            stored: broker.values(namespace, "mqtt/wills"),
+            stored: broker.values(namespace, WILLS),
             retained: broker.values(namespace, RETAINED),
         }
     }

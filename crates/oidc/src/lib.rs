@@ -30,5 +30,5 @@ mod settings;
 mod signatures;
 
 pub use code_flow::{CodeFlow, FlowError, Tokens};
-pub use providers::{Identity, Providers, Refusal, is_jwt};
+pub use providers::{Granted, Identity, Providers, Refusal, is_jwt};
 pub use settings::Settings;

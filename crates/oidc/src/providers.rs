@@ -49,6 +49,15 @@ pub struct Identity {
     signed_with: [u8; 32],
 }
 
+/// What the rules give to an identity.
+#[derive(Default)]
+pub struct Granted {
+    /// Those of all rules that match.
+    pub permissions: Vec<Permission>,
+    /// That of the first such rule that has one; empty for none.
+    pub home: String,
+}
+
 /// Why a token is not accepted.
 #[derive(Debug)]
 pub enum Refusal {
@@ -122,7 +131,7 @@ impl Providers {
 
     /// What the current rules allow; `None` if the file no longer accepts the identity, or its key was withdrawn.
     #[must_use]
-    pub fn permissions(&self, identity: &Identity) -> Option<Vec<Permission>> {
+    pub fn granted(&self, identity: &Identity) -> Option<Granted> {
         let (loaded, claims) = (self.loaded(), &identity.claims);
         let (provider, keys) = loaded.of_issuer(claims["iss"].as_str()?)?;
         if keys.has_withdrawn(&identity.signed_with) {
@@ -132,7 +141,11 @@ impl Providers {
         let is_for_us = audiences.iter().any(|it| provider.audiences.contains(it));
         let rules = Vec::from_iter(provider.rules.iter().filter(|it| it.matches(claims)));
         let permissions = rules.iter().flat_map(|it| &it.permissions).cloned();
-        (is_for_us && !rules.is_empty()).then(|| permissions.collect())
+        let home = rules.iter().find_map(|it| it.home.clone());
+        (is_for_us && !rules.is_empty()).then(|| Granted {
+            permissions: permissions.collect(),
+            home: home.unwrap_or_default(),
+        })
     }
 
     /// Each provider's name, and whether the last fetch of its keys succeeded.

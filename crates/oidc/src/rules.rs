@@ -13,6 +13,7 @@ use ticketrail_hints::Allow;
 pub(crate) struct RawRule {
     claims: BTreeMap<String, toml::Value>,
     allow: Vec<Allow>,
+    home: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +21,7 @@ pub(crate) struct Rule {
     /// Each claim must match one of its patterns.
     claims: Vec<(String, Vec<String>)>,
     pub(crate) permissions: Vec<Permission>,
+    pub(crate) home: Option<String>,
 }
 
 impl RawRule {
@@ -28,7 +30,15 @@ impl RawRule {
             let remedy = "name one, such as { groups = \"developers\" }, or write { sub = \"*\" } for everybody";
             return Err(format!("`claims` is empty: {remedy}"));
         }
+        if self
+            .home
+            .as_ref()
+            .is_some_and(|it| it.is_empty() || it.contains('*'))
+        {
+            return Err("`home` must be the name of one namespace".to_owned());
+        }
         let mut rule = Rule {
+            home: self.home,
             claims: Vec::new(),
             permissions: Vec::new(),
         };

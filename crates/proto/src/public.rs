@@ -234,6 +234,7 @@ pub fn user(user: &core::UserRow) -> v1::User {
         permissions: user.permissions.iter().map(permission).collect(),
         secrets: user.secrets.iter().map(secret).collect(),
         max_connections: user.max_connections,
+        home: user.home.clone(),
         created_at: (user.id != core::UserId::ANONYMOUS).then(|| timestamp(user.created_at)),
     }
 }

@@ -3,25 +3,45 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ticketrail_broker::Credentials;
+use ticketrail_broker::{Caller, Credentials};
 
 use crate::wire::Version;
 
 /// The settings of the port for Redis's clients.
 #[derive(Clone, Debug)]
 pub struct RedisSettings {
-    /// The namespace of database 0. Database N is the namespace `dbN`.
+    /// The namespace of database 0, for users without a home. Database N is the namespace `dbN`.
     pub namespace: String,
     /// Whether `FLUSHDB` and `FLUSHALL` may delete the lists and streams that Redis's clients have created.
     pub allow_flush: bool,
 }
 
 impl RedisSettings {
-    pub(crate) fn namespace_of(&self, database: u8) -> String {
-        match database {
-            0 => self.namespace.clone(),
-            _ => format!("db{database}"),
+    pub(crate) fn database(&self, number: u8) -> Database {
+        match number {
+            0 => Database::First(self.namespace.clone()),
+            _ => Database::Numbered(format!("db{number}")),
         }
+    }
+}
+
+/// A database, with the name of its namespace.
+pub(crate) enum Database {
+    /// A user's home takes its place.
+    First(String),
+    Numbered(String),
+}
+
+impl Database {
+    pub(crate) fn namespace<'a>(&'a self, caller: &'a Caller) -> &'a str {
+        match self {
+            Self::First(of_port) => caller.namespace_or(of_port),
+            Self::Numbered(name) => name,
+        }
+    }
+
+    pub(crate) fn is_created_by_push(&self) -> bool {
+        matches!(self, Self::Numbered(_))
     }
 }
 

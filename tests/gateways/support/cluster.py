@@ -253,7 +253,7 @@ class Cluster:
         """Runs `ticketrail` against this cluster, in the cluster's folder."""
         own = {
             "TICKETRAIL_ENDPOINTS": self.endpoints,
-            "TICKETRAIL_NAMESPACE": namespace,
+            **({"TICKETRAIL_NAMESPACE": namespace} if namespace else {}),
             "TICKETRAIL_CONTEXTS_FILE": str(self.folder / "contexts.toml"),
         }
         done = subprocess.run(

@@ -31,6 +31,7 @@ pub(super) fn at_first() -> Users {
         permissions: Right::BROAD.map(on_everything).to_vec(),
         secrets: Vec::new(),
         max_connections: 0,
+        home: String::new(),
         key: 0,
         created_at: WallTime(0),
     };
@@ -79,6 +80,10 @@ impl Model {
         let permissions = with_more(Vec::new(), &c.permissions)?;
         let secret = c.secret.as_ref().map(|new| self.secret(&c.name, new));
         let secrets = secret.transpose()?.into_iter().collect();
+        let home = match self.version >= 5 && !c.home.is_empty() {
+            true => self.need_namespace(&c.home).map(|()| c.home.clone())?,
+            false => String::new(),
+        };
         if self.users.len() > limits::USERS_MAX {
             let (what, limit) = ("users", limits::USERS_MAX as u64);
             return Err(Rejection::TooMany { what, limit });
@@ -92,6 +97,7 @@ impl Model {
             permissions,
             secrets,
             max_connections: c.max_connections,
+            home,
             key: c.key,
             created_at: self.wall_now,
         };
@@ -113,6 +119,15 @@ impl Model {
         let stays = |p: &Permission| !c.replace_permissions && !c.disallow.contains(p);
         user.permissions.retain(stays);
         user.permissions = with_more(user.permissions, &c.allow)?;
+        if let Some(home) = c.home.clone().filter(|_| self.version >= 5) {
+            if !home.is_empty() && home != user.home {
+                if user.name == ANONYMOUS {
+                    return Err(invalid("home"));
+                }
+                self.need_namespace(&home)?;
+            }
+            user.home = home;
+        }
         self.change_user(user)
     }
 
@@ -221,7 +236,8 @@ impl Model {
     fn keep_users(&mut self, users: Users) -> Result<(), Rejection> {
         let lasts = |user: &UserRow| {
             let secrets = user.secrets.iter();
-            let mut managing = secrets.filter(|s| s.kind != SecretKind::ACCESS_KEY);
+            let mut managing =
+                secrets.filter(|s| s.kind != SecretKind::ACCESS_KEY && s.kind != SecretKind::OIDC);
             let logs_in = user.name == ANONYMOUS || managing.any(|s| s.ends_at.is_none());
             logs_in && !user.disabled && user.permissions.iter().any(|p| p.right == Right::Admin)
         };

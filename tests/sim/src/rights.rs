@@ -112,6 +112,7 @@ async fn create_queue_and_user(admin: Handle) -> String {
             valid_for_ms: None,
         }),
         max_connections: 0,
+        home: String::new(),
     };
     let created = admin.create_user(admin.valid(user), deadline()).await;
     let user = created.expect("the user is created").value;

@@ -18216,6 +18216,10 @@ pub struct User {
     /// When it was created. Absent for `anonymous`.
     #[prost(message, optional, tag = "7")]
     pub created_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// The namespace in which it works on the ports whose protocols name none, such as Kafka's. Empty
+    /// for that of the port's settings. It grants no permission. Since release 0.5.0.
+    #[prost(string, tag = "8")]
+    pub home: ::prost::alloc::string::String,
 }
 /// Asks who the caller is.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -18256,6 +18260,9 @@ pub struct CreateUserRequest {
     /// See User.
     #[prost(uint32, tag = "5")]
     pub max_connections: u32,
+    /// See User. The namespace must exist. Since release 0.5.0.
+    #[prost(string, tag = "6")]
+    pub home: ::prost::alloc::string::String,
 }
 /// The new user.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -18334,6 +18341,10 @@ pub struct UpdateUserRequest {
     /// Remove all permissions before `allow` is added.
     #[prost(bool, tag = "7")]
     pub replace_permissions: bool,
+    /// See User. The namespace must exist, and `anonymous` cannot have one. A change closes the
+    /// connections that used the old one. Since release 0.5.0.
+    #[prost(string, optional, tag = "8")]
+    pub home: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The changed user.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -54,7 +54,9 @@ struct Login {
     name: String,
     key: Option<u128>,
     /// The namespace of the access key that the caller logged in with.
-    namespace: Option<String>,
+    key_namespace: Option<String>,
+    /// The user's home at the login.
+    home: String,
     /// Cached counters for the rights that `anonymous` most recently used on this connection.
     recent: Recent,
 }
@@ -80,6 +82,10 @@ impl Caller {
             grants.retain(|it| it.strong_count() > 0);
             grants.push(Arc::downgrade(grant));
         }
+        let home = match &grant {
+            Some(grant) => grant.current(access).row.home.clone(),
+            None => row.home.clone(),
+        };
         Self(Arc::new(Login {
             access: Arc::clone(access),
             grant,
@@ -89,7 +95,8 @@ impl Caller {
             user: row.id,
             name: row.name.clone(),
             key: matches!(proof, Proof::Secret(..)).then_some(row.key),
-            namespace: namespace.filter(|name| !name.is_empty()).map(str::to_owned),
+            home,
+            key_namespace: namespace.filter(|name| !name.is_empty()).map(str::to_owned),
             recent: Recent::default(),
         }))
     }
@@ -112,10 +119,15 @@ impl Caller {
         self.0.key
     }
 
-    /// The namespace of the caller's access key, if it logged in with a key that has one.
+    /// The caller's namespace where a protocol names none: that of its access key, or else its home, or else `of_port`. It stays the
+    /// same for this login: see [`Self::home_changed`].
     #[must_use]
-    pub fn namespace(&self) -> Option<&str> {
-        self.0.namespace.as_deref()
+    pub fn namespace_or<'a>(&'a self, of_port: &'a str) -> &'a str {
+        match (&self.0.key_namespace, &*self.0.home) {
+            (Some(of_key), _) => of_key,
+            (None, "") => of_port,
+            (None, home) => home,
+        }
     }
 
     /// The caller's current user record. It has no permissions if the login is no longer valid.
@@ -415,6 +427,17 @@ impl Caller {
     /// Waits until the secret of this login no longer works. Unlike [`Self::shut_out`], it records no refusal. Cancel safe.
     pub async fn secret_revoked(&self) {
         self.until_not(|| self.works(&self.current())).await;
+    }
+
+    /// Waits until a new login with these credentials would have another namespace. Cancel safe.
+    pub async fn home_changed(&self) {
+        let stays = || {
+            let current = self.current();
+            self.0.key_namespace.is_some()
+                || !self.works(&current)
+                || current.row.home == self.0.home
+        };
+        self.until_not(stays).await;
     }
 
     /// Stops counting the caller's connection as one of its user's.

@@ -6,13 +6,14 @@
 use std::sync::{Arc, Mutex};
 
 use arc_swap::Guard;
-use ticketrail_core::{Permission, UserRow};
-use ticketrail_oidc::Identity;
+use ticketrail_core::UserRow;
+use ticketrail_oidc::{Granted, Identity};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::Access;
 use super::directory::{Account, AccountState};
+use crate::input::valid::Valid;
 use crate::runtime::lock;
 
 pub(super) struct Grant {
@@ -62,12 +63,17 @@ impl Grant {
         let revision = Some(token.revision(access));
         if std::mem::replace(&mut token.merged_at, revision) != revision {
             let providers = access.oidc.as_ref().filter(|_| !token.has_expired());
-            let granted = providers.and_then(|it| it.permissions(&token.identity));
+            let granted = providers.and_then(|it| it.granted(&token.identity));
             let user = self.user.current.load();
             let working = granted.as_ref().map(|_| user.working.clone());
             let mut row = UserRow::clone(&user.row);
-            let granted = granted.into_iter().flatten();
-            row.permissions.extend(granted.filter_map(permission));
+            let Granted { permissions, home } = granted.unwrap_or_default();
+            if row.home.is_empty() {
+                row.home = home;
+            }
+            let valid =
+                (permissions.into_iter()).filter_map(|it| Valid::permission(it, "allow").ok());
+            row.permissions.extend(valid.map(|it| it.0));
             row.permissions.sort_unstable();
             row.permissions.dedup();
             self.merged.set(Arc::new(row), working.unwrap_or_default());
@@ -119,13 +125,4 @@ impl Grant {
             }
         }
     }
-}
-
-fn permission(given: ticketrail_proto::v1::Permission) -> Option<Permission> {
-    Some(Permission {
-        right: ticketrail_proto::public::right_of(given.right)?,
-        namespace: given.namespace,
-        name: given.name,
-        group: given.group,
-    })
 }

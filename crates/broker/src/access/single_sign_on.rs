@@ -141,6 +141,7 @@ impl Access {
                     permissions: Vec::new(),
                     secret: Some(secret),
                     max_connections: 0,
+                    home: String::new(),
                     key: (self.entropy)(),
                 };
                 ("CreateUser", Command::CreateUser(create))

@@ -96,6 +96,7 @@ fn closing(token: TokenHash, key: u128) -> [Command; 2] {
         permissions: vec![Permission::everywhere(Right::Admin)],
         secret: Some(token.secret(None)),
         max_connections: 0,
+        home: String::new(),
         key,
     };
     let name = ANONYMOUS.to_owned();

@@ -72,6 +72,20 @@ impl Broker {
             queue: format!("{owner}{VALUES_SUFFIX}"),
         }
     }
+
+    /// The namespaces in which this node knows a queue of `owner`'s values.
+    #[must_use]
+    pub fn namespaces_with_values(&self, owner: &str) -> Vec<String> {
+        let queue = format!("{owner}{VALUES_SUFFIX}");
+        self.replica().with_state(|state| {
+            let has_queue = |namespace: &&str| state.queue(namespace, &queue).is_some();
+            state
+                .namespaces()
+                .filter(has_queue)
+                .map(str::to_owned)
+                .collect()
+        })
+    }
 }
 
 impl Write<'_> {

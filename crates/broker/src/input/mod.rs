@@ -14,6 +14,7 @@ pub(crate) mod message;
 pub(crate) mod names;
 pub(crate) mod namespace;
 pub(crate) mod output;
+mod permission;
 pub(crate) mod policy;
 pub mod queue_settings;
 pub(crate) mod routing;

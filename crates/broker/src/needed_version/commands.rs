@@ -7,7 +7,7 @@ use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, ARCHIVE, AUTO_DELETE, BINDING_ARGUMENTS, COMPACTION, CREDENTIAL_CHANGES,
     DEDUPLICATION, DEDUPLICATION_QUOTAS, DEFERRAL, DROPPED_RESULTS, EARLIER_DECLARATIONS,
-    ENDING_QUEUES, EXCHANGES, FETCHED_OFFSETS, FILTERS, GROUP_REPAIRS, IMPORTED_PASSWORDS,
+    ENDING_QUEUES, EXCHANGES, FETCHED_OFFSETS, FILTERS, GROUP_REPAIRS, HOMES, IMPORTED_PASSWORDS,
     KEY_OWNERS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PAGED_INDEX,
     PARTITIONS, POLICIES, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION, RABBITMQ_RULES,
     REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES,
@@ -31,6 +31,7 @@ use crate::input::message::NewMessage;
 /// The state machine stores any verifier, but an older node would refuse every login with a secret that has these keys.
 pub(crate) const SCRAM_KEYS: Needs = since(RELEASE_0_4_0, "a credential for SCRAM");
 const A_PASSWORD_HASH: Needs = since(IMPORTED_PASSWORDS, "`secret.password_hash`");
+const A_HOME: Needs = since(HOMES, "`home`");
 const EXTRA_RULES: Needs = since(RUN_OPTIONS, "a message with several routing keys");
 const PREFETCH_BYTES: Needs = since(PRIORITIES, "`prefetch_bytes`");
 const KEY_PREFETCH: Needs = since(KEYS, "`key_prefetch`");
@@ -62,8 +63,8 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::PageIndex(_) => since(PAGED_INDEX, "a page of a stream's index"),
         Command::SetTlsPolicy(SetTlsPolicy { cluster_id: _, policy }) => kinds::tls_policy(*policy),
 
-        Command::CreateUser(CreateUser { name: _, description: _, permissions, secret, max_connections: _, key: _ }) => A_USER.and(each(permissions, of_permission)).and(each(secret, of_secret)),
-        Command::UpdateUser(UpdateUser { name: _, description: _, disabled: _, max_connections: _, replace_permissions: _, disallow, allow }) => A_USER.and(each(disallow.iter().chain(allow), of_permission)),
+        Command::CreateUser(CreateUser { name: _, description: _, permissions, secret, max_connections: _, home, key: _ }) => A_USER.and(A_HOME.when(!home.is_empty())).and(each(permissions, of_permission)).and(each(secret, of_secret)),
+        Command::UpdateUser(UpdateUser { name: _, description: _, disabled: _, max_connections: _, home, replace_permissions: _, disallow, allow }) => A_USER.and(A_HOME.when(home.is_some())).and(each(disallow.iter().chain(allow), of_permission)),
         Command::AddSecret(AddSecret { user: _, secret, end_others_after_ms: _ }) => of_secret(secret),
         Command::EndSecret(EndSecret { user: _, secret: _, after_ms: _ })
         | Command::DeleteUser(DeleteUser { name: _ }) => A_USER,

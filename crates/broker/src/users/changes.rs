@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use ticketrail_core::command::{CreateUser, DeleteUser, UpdateUser};
-use ticketrail_core::limits::{DESCRIPTION_BYTES_MAX, PATTERN_BYTES_MAX, PERMISSIONS_MAX};
+use ticketrail_core::limits::{
+    DESCRIPTION_BYTES_MAX, NAME_BYTES_MAX, PATTERN_BYTES_MAX, PERMISSIONS_MAX,
+};
 use ticketrail_core::{ANONYMOUS, Command, Outcome, Permission, Right, SecretId, UserRow};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -28,6 +30,8 @@ pub struct NewUser {
     pub secret: Option<SecretRequest>,
     /// The maximum number of its connections on each node; 0 means no limit of its own.
     pub max_connections: u32,
+    /// Its namespace where a protocol names none; empty for none.
+    pub home: String,
 }
 
 /// A user after a call. It has no `Debug`, since it may hold a token.
@@ -64,6 +68,7 @@ impl AuthorizedBroker {
         self.caller().require_admin().await?;
         check_user_name(&new.name, "name")?;
         check::at_most(new.description.len(), DESCRIPTION_BYTES_MAX, "description")?;
+        check::at_most(new.home.len(), NAME_BYTES_MAX, "home")?;
         check_permissions(&new.permissions, "permissions")?;
         let made = match &new.secret {
             Some(request) => Some(self.make_secret(request, &new.name, None, deadline).await?),
@@ -71,6 +76,7 @@ impl AuthorizedBroker {
         };
         let mut words = Vec::from_iter(made.as_ref().map(|made| format!("with {}", made.words())));
         words.extend(permission_words("allowed", &new.permissions));
+        words.extend((!new.home.is_empty()).then(|| home_words(&new.home)));
         let (secret, issued) = made.map(|made| (made.secret, made.issued)).unzip();
         let id = secret.as_ref().map(|secret| secret.id);
         let command = Command::CreateUser(CreateUser {
@@ -79,6 +85,7 @@ impl AuthorizedBroker {
             permissions: new.permissions,
             secret,
             max_connections: new.max_connections,
+            home: new.home,
             key: self.broker().random(),
         });
         let change = self.change_user("CreateUser", &new.name, words, command, deadline);
@@ -100,6 +107,8 @@ impl AuthorizedBroker {
         check_user_name(&update.name, "name")?;
         let description = update.description.as_deref().unwrap_or_default();
         check::at_most(description.len(), DESCRIPTION_BYTES_MAX, "description")?;
+        let home = update.home.as_deref().unwrap_or_default();
+        check::at_most(home.len(), NAME_BYTES_MAX, "home")?;
         check_permissions(&update.allow, "allow")?;
         check_permissions(&update.disallow, "disallow")?;
         let admin = Permission::everywhere(Right::Admin);
@@ -189,9 +198,17 @@ fn update_words(update: &UpdateUser) -> Vec<String> {
         permission_words("disallowed", &update.disallow),
         permission_words("allowed", &update.allow),
         (update.max_connections).map(|max| format!("max_connections {max}")),
+        update.home.as_deref().map(home_words),
         (update.description.as_ref()).map(|_| "description".to_owned()),
     ];
     words.into_iter().flatten().collect()
+}
+
+fn home_words(home: &str) -> String {
+    match home {
+        "" => "no home".to_owned(),
+        _ => format!("home `{home}`"),
+    }
 }
 
 fn permission_words(verb: &str, permissions: &[Permission]) -> Option<String> {

@@ -1,14 +1,13 @@
 //! Validates user management requests, and fills in their defaults. Each call checks names and sizes later, after the caller's rights.
 
+use ticketrail_core::Permission;
 use ticketrail_core::command::UpdateUser;
 use ticketrail_core::limits::SECRET_MS_MAX;
-use ticketrail_core::{Permission, Right};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
 use ticketrail_proto::v1::new_secret::Kind;
-use ticketrail_proto::{public, v1};
 
 use crate::input::check;
-use crate::input::namespace::namespace_or_default;
 use crate::input::valid::Valid;
 use crate::users::changes::NewUser;
 use crate::users::secrets::{RequestedSecret, SecretRequest};
@@ -29,6 +28,7 @@ impl Valid<NewUser> {
                 .transpose()?
                 .map(|valid| valid.0),
             max_connections: request.max_connections,
+            home: request.home,
         }))
     }
 }
@@ -44,51 +44,10 @@ impl Valid<UpdateUser> {
             description: request.description,
             disabled: request.disabled,
             max_connections: request.max_connections,
+            home: request.home,
             replace_permissions: request.replace_permissions,
             disallow: permissions(request.disallow, "disallow")?,
             allow: permissions(request.allow, "allow")?,
-        }))
-    }
-}
-
-impl Valid<Permission> {
-    /// The permission in `field`, with defaults for omitted parts.
-    ///
-    /// # Errors
-    /// The right is unknown, or the patterns do not fit it.
-    pub fn permission(given: v1::Permission, field: &str) -> Result<Self, Problem> {
-        let wrong =
-            |part: &str, must: &str| Problem::invalid_field(format!("{field}.{part}"), must);
-        let Some(right) = public::right_of(given.right) else {
-            let words = Right::ALL.map(Right::word).join(", ");
-            return Err(wrong("right", &format!("one of {words}")));
-        };
-        if right.is_cluster_wide() {
-            let parts = [
-                ("namespace", &given.namespace),
-                ("name", &given.name),
-                ("group", &given.group),
-            ];
-            return match parts
-                .iter()
-                .find(|(_, text)| !["", "*"].contains(&text.as_str()))
-            {
-                Some((part, _)) => {
-                    let must = format!("left out: `{}` applies to the whole cluster", right.word());
-                    Err(wrong(part, &must))
-                }
-                None => Ok(Self(Permission::everywhere(right))),
-            };
-        }
-        if given.name.is_empty() {
-            let must = "given: a name, a prefix followed by `*`, or `*` for all";
-            return Err(wrong("name", must));
-        }
-        Ok(Self(Permission {
-            right,
-            namespace: namespace_or_default(&given.namespace).to_owned(),
-            name: given.name,
-            group: given.group,
         }))
     }
 }

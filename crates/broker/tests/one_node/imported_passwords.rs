@@ -34,6 +34,7 @@ async fn create(node: &Node, name: &str, hash: Vec<u8>) -> Result<(), Problem> {
         permissions: Vec::new(),
         secret: Some(imported(hash)),
         max_connections: 0,
+        home: String::new(),
     });
     node.broker.create_user(user, soon()).await.map(drop)
 }

@@ -46,6 +46,7 @@ async fn user(node: &Node, name: &str, rights: &[(Right, &str)]) -> Handle {
             valid_for_ms: None,
         }),
         max_connections: 0,
+        home: String::new(),
     });
     let created = node.broker.create_user(user, soon()).await.unwrap();
     let token = created.value.issued.token;

@@ -26,6 +26,7 @@ pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -
             valid_for_ms: None,
         }),
         max_connections: 0,
+        home: String::new(),
     };
     let created = node
         .broker

@@ -73,6 +73,7 @@ fn user(user: &User, uses: &BTreeMap<&str, &SecretUse>) -> Value {
         "description": user.description,
         "disabled": user.disabled,
         "max_connections": user.max_connections,
+        "home": user.home,
         "permissions": Vec::from_iter(user.permissions.iter().map(permission_json)),
         "secrets": Vec::from_iter(secrets),
     })

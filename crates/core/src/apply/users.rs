@@ -1,5 +1,6 @@
 //! `CreateUser`, `UpdateUser` and `DeleteUser`. Their tests are in `stories/users.rs`.
 
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -10,6 +11,7 @@ use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::permission::Permission;
 use crate::data::user::UserRow;
+use crate::data::version::HOMES;
 use crate::state::State;
 
 impl State {
@@ -31,12 +33,14 @@ impl State {
             permissions: joined(Vec::new(), &command.permissions)?,
             secrets: Vec::new(),
             max_connections: command.max_connections,
+            home: String::new(),
             key: command.key,
             created_at: self.context.wall_now,
         };
         if let Some(secret) = &command.secret {
             user.secrets.push(self.secret_for(&user, secret)?);
         }
+        self.set_home(&mut user, &command.home)?;
         check_cap("users", self.users.count(), limits::USERS_MAX)?;
         self.users.last_id = user.id;
         self.put_user(user)
@@ -60,6 +64,9 @@ impl State {
             |there: &Permission| !command.replace_permissions && !command.disallow.contains(there);
         user.permissions.retain(stays);
         user.permissions = joined(user.permissions, &command.allow)?;
+        if let Some(home) = &command.home {
+            self.set_home(&mut user, home)?;
+        }
         if user == self.without_ended_secrets(before) {
             return Ok(unchanged(before));
         }
@@ -80,6 +87,22 @@ impl State {
             self.users.remove(id);
         }
         Ok(Outcome::Done)
+    }
+
+    fn set_home(&self, user: &mut UserRow, home: &str) -> Result<(), Rejection> {
+        if !self.has(HOMES) || user.home == home {
+            return Ok(());
+        }
+        if !home.is_empty() {
+            check(
+                user.id != UserId::ANONYMOUS,
+                "home",
+                "not be set for `anonymous`: change the port's setting, such as `kafka.namespace`",
+            )?;
+            self.find_namespace(home)?;
+        }
+        user.home = home.into();
+        Ok(())
     }
 
     pub(super) fn find_user(&self, name: &str) -> Result<&Arc<UserRow>, Rejection> {

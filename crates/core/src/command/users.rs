@@ -52,7 +52,8 @@ use crate::data::user::NewSecret;
 /// 4. The checks of `permissions`. Then `InvalidField` for `permissions` if more than [`crate::data::limits::PERMISSIONS_MAX`] of them are
 ///    different: they must `be up to 100 for a user`.
 /// 5. The checks of `secret`.
-/// 6. `TooMany` `users` if there are [`crate::data::limits::USERS_MAX`] users besides `anonymous`.
+/// 6. `NamespaceNotFound` for `home`, unless it is empty.
+/// 7. `TooMany` `users` if there are [`crate::data::limits::USERS_MAX`] users besides `anonymous`.
 ///
 /// Answer: `UserChanged`.
 #[derive(Clone, PartialEq, Eq)]
@@ -67,6 +68,8 @@ pub struct CreateUser {
     pub secret: Option<NewSecret>,
     /// See [`crate::UserRow::max_connections`].
     pub max_connections: u32,
+    /// See [`crate::UserRow::home`]. Ignored before version 5.
+    pub home: String,
     /// A random value from the node that received the call, by which a retry is recognised. See [`crate::UserRow::key`].
     pub key: u128,
 }
@@ -78,7 +81,8 @@ pub struct CreateUser {
 /// 2. `description`, as in [`CreateUser`].
 /// 3. `InvalidField` for `disabled` if it would disable `anonymous`: it must ``not be set for `anonymous`: take its rights instead``.
 /// 4. The checks of `allow`, then the count of the resulting permissions, as in [`CreateUser`]. `disallow` is not checked.
-/// 5. `LastAdmin`.
+/// 5. For a `home` that is new and not empty: `InvalidField` for `anonymous`, and then `NamespaceNotFound`.
+/// 6. `LastAdmin`.
 ///
 /// Answer: `UserChanged`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -91,6 +95,8 @@ pub struct UpdateUser {
     pub disabled: Option<bool>,
     /// See [`crate::UserRow::max_connections`].
     pub max_connections: Option<u32>,
+    /// As in [`CreateUser`].
+    pub home: Option<String>,
     /// Whether to remove all of the user's permissions before adding `allow`.
     pub replace_permissions: bool,
     /// Permissions to remove.
@@ -199,6 +205,7 @@ impl fmt::Debug for CreateUser {
             .field("permissions", &self.permissions)
             .field("secret", &self.secret)
             .field("max_connections", &self.max_connections)
+            .field("home", &self.home)
             .finish_non_exhaustive()
     }
 }

@@ -306,6 +306,9 @@ impl Fold {
         self.text(&user.description);
         self.word(u64::from(user.disabled));
         self.word(u64::from(user.max_connections));
+        if !user.home.is_empty() {
+            self.text(&user.home);
+        }
         self.each(&user.permissions, |fold, permission| {
             fold.text(permission.right.word());
             fold.text(&permission.namespace);

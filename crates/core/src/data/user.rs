@@ -27,6 +27,8 @@ pub struct UserRow {
     pub secrets: Vec<Secret>,
     /// Its maximum number of connections on each node; 0 means no limit of its own.
     pub max_connections: u32,
+    /// Its namespace where a protocol names none; empty for none. It may have been deleted since.
+    pub home: String,
     /// A random key, never sent to a client, with which nodes sign the user's receipts. 0 for `anonymous`.
     pub key: u128,
     /// When it was created. 0 for `anonymous`.
@@ -94,6 +96,7 @@ impl UserRow {
             permissions: Right::BROAD.map(Permission::everywhere).into(),
             secrets: Vec::new(),
             max_connections: 0,
+            home: String::new(),
             key: 0,
             created_at: WallTime(0),
         }
@@ -137,8 +140,10 @@ impl UserRow {
     }
 
     /// Whether the user is an administrator whose login does not expire. An access key does not count, since it cannot manage users.
+    /// Nor does single sign-on, which a provider or a file of rules can end.
     pub(crate) fn is_lasting_admin(&self) -> bool {
-        let lasts = |one: &Secret| one.ends_at.is_none() && one.kind != SecretKind::ACCESS_KEY;
+        let counts = |kind| ![SecretKind::ACCESS_KEY, SecretKind::OIDC].contains(&kind);
+        let lasts = |one: &Secret| one.ends_at.is_none() && counts(one.kind);
         let has_lasting_secret = self.secrets.iter().any(lasts);
         self.is_admin() && (self.id == UserId::ANONYMOUS || has_lasting_secret)
     }
@@ -166,6 +171,7 @@ impl fmt::Debug for UserRow {
             .field("permissions", &self.permissions)
             .field("secrets", &self.secrets)
             .field("max_connections", &self.max_connections)
+            .field("home", &self.home)
             .field("created_at", &self.created_at)
             .finish_non_exhaustive()
     }

@@ -293,3 +293,6 @@ pub const ARCHIVE: u32 = RELEASE_0_5_0;
 
 /// Old parts of a stream's index can leave the memory.
 pub const PAGED_INDEX: u32 = RELEASE_0_5_0;
+
+/// A user can have a home namespace.
+pub const HOMES: u32 = RELEASE_0_5_0;

@@ -6,7 +6,9 @@ use std::vec;
 use std::vec::Vec;
 
 use crate::Right::{Admin, Consume, Operate, Peek, Publish, Watch};
-use crate::command::{AddSecret, CreateUser, DeleteUser, EndSecret, UpdateUser};
+use crate::command::{
+    AddSecret, CreateNamespace, CreateUser, DeleteNamespace, DeleteUser, EndSecret, UpdateUser,
+};
 use crate::limits::{PERMISSIONS_MAX, SECRETS_MAX, USERS_MAX};
 use crate::stories::script::Script;
 use crate::*;
@@ -60,6 +62,7 @@ pub(super) fn create(name: &str, secret: u64, permissions: &[Permission]) -> Com
         permissions: permissions.into(),
         secret: Some(token(secret)),
         max_connections: 0,
+        home: "".into(),
         key: secret.into(),
     })
 }
@@ -324,6 +327,11 @@ fn the_last_administrator_cannot_be_removed_or_weakened() {
         ..token(6)
     };
     script.changed(add("guest", access_key, None));
+    let identity = NewSecret {
+        kind: SecretKind::OIDC,
+        ..token(7)
+    };
+    script.changed(add("guest", identity, None));
     script.state = State::restore(script.state.rows()).unwrap();
     for command in [
         delete("root"),
@@ -337,6 +345,28 @@ fn the_last_administrator_cannot_be_removed_or_weakened() {
     script.changed(add("root", token(4), Some(0)));
     script.changed(add("guest", token(5), None));
     assert_eq!(script.run(delete("root")), Outcome::Done);
+}
+
+#[test]
+fn a_home_must_exist_when_it_is_set_and_outlives_its_namespace() {
+    let mut script = Script::newest();
+    let move_to = |name, home: &str| update(name, |it| it.home = Some(home.into()));
+    let namespace = || "shop".into();
+    script.changed(create("ada", 1, &[]));
+    assert!(matches!(
+        script.refused(move_to("ada", "shop")),
+        Rejection::NamespaceNotFound { .. }
+    ));
+    script.run(Command::CreateNamespace(CreateNamespace {
+        namespace: namespace(),
+    }));
+    assert_eq!(script.wrong_field(move_to(ANONYMOUS, "shop")), "home");
+    assert_eq!(script.changed(move_to("ada", "shop")).home, "shop");
+    script.run(Command::DeleteNamespace(DeleteNamespace {
+        namespace: namespace(),
+    }));
+    script.unchanged(move_to("ada", "shop"));
+    assert_eq!(script.changed(move_to("ada", "")).home, "");
 }
 
 #[test]

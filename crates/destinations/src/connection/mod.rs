@@ -40,7 +40,7 @@ pub struct ActiveMq {
 }
 
 impl ActiveMq {
-    /// Serves the destinations of a namespace.
+    /// Serves the destinations of a namespace, or of a user's home.
     #[must_use]
     pub fn new(wire: Wire, namespace: &str) -> Self {
         let namespace = namespace.into();
@@ -71,10 +71,7 @@ impl Protocol for ActiveMq {
     fn serve(&self, gateway: Arc<Gateway>, mut incoming: Incoming) -> BoxFuture<'static, ()> {
         let protocol = self.clone();
         Box::pin(async move {
-            let upkeep = protocol
-                .wire
-                .upkeep
-                .map(|it| it(&gateway, &protocol.namespace));
+            let upkeep = protocol.wire.upkeep.map(|it| it(&gateway));
             let mut upkeep = upkeep.unwrap_or_else(|| pending().boxed());
             while let Either::Left((Some(accepted), _)) = select(incoming.next(), &mut upkeep).await
             {
@@ -308,6 +305,7 @@ async fn interrupted(
         () = gateway.stopping.ends() => gateway.shutting_down().into(),
         () = gateway.quorum_loss.begins() => of_node("this node cannot commit; connect to another one"),
         () = connection.closed_by_operator() => of_node("an operator has closed this connection"),
+        () = connection.login.home_changed() => of_node("the user's home namespace has changed; connect again"),
     }
 }
 

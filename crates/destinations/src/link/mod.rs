@@ -52,6 +52,7 @@ impl Link {
         }
         check_id("client id", client.client_id.as_bytes())?;
         let broker = authenticate(&port, &client).await?;
+        let port = port.for_caller(broker.caller());
         let namespace = Namespace::new(&port.namespace)?;
         patiently(|deadline| broker.enter_namespace(namespace, deadline)).await?;
         if !broker.is_upgraded_to(FILTERS) {

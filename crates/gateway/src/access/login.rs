@@ -145,6 +145,23 @@ impl Login {
         Ok(caller)
     }
 
+    /// Resolves when the last login has got another home. Its connection must then end, so that all connections of a client work in
+    /// the same namespace.
+    pub async fn home_changed(&self) {
+        loop {
+            let replaced = self.replaced.notified();
+            let Some(caller) = self.last_caller().filter(|caller| caller.key().is_some()) else {
+                replaced.await;
+                continue;
+            };
+            tokio::select! {
+                biased;
+                () = caller.home_changed() => return,
+                () = replaced => {}
+            }
+        }
+    }
+
     /// Resolves when the secret of the last login is revoked, and forgets that login. First its calls get a moment for their refusals, and
     /// the client for another login.
     pub(crate) async fn revoked(&self) {

@@ -71,9 +71,9 @@ pub enum SlowReaders {
 /// How a connection ends when an operator closes it, or when the secret of its login is revoked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dismissal {
-    /// Reads fail, as on a broken network.
+    /// Reads fail, as on a broken network. That also happens when the home of its user changes.
     Silent,
-    /// The same, but a revoked login only stops counting as its user's, since the connection may carry the calls of others.
+    /// Reads fail, but a revoked login only stops counting as its user's, since the connection may carry the calls of others.
     Multiplexed,
     /// The protocol watches its caller and [`Connection::closed_by_operator`], tells its client why, and closes.
     Announced,
@@ -240,6 +240,7 @@ async fn dismissed(connection: Arc<Connection>, dismissal: Dismissal) {
         biased;
         () = connection.closed_by_operator() => {}
         () = revoked => {}
+        () = connection.login.home_changed(), if dismissal == Dismissal::Silent => {}
     }
 }
 

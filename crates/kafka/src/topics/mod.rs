@@ -81,7 +81,7 @@ impl<'a> Topics<'a> {
                     "`{name}` is a work queue, and only streams are topics; choose another name"
                 ),
                 Reason::NamespaceNotFound => format!(
-                    "the namespace `{}` does not exist; create it, or change `kafka.namespace`",
+                    "the namespace `{}` does not exist; create it, or change the user's home or `kafka.namespace`",
                     self.call.namespace()
                 ),
                 _ => return refusal(problem),

@@ -6,7 +6,10 @@ use super::{Problem, Reason};
 use crate::public::secret_id;
 
 pub(super) fn user_not_found(user: &str) -> Problem {
-    let message = format!("user `{user}` not found; ListUsers shows the existing users");
+    let mut message = format!("user `{user}` not found; ListUsers shows the existing users");
+    if user.contains('@') && !user.contains('/') {
+        message += ". Those of single sign-on begin with their provider's name and `/`";
+    }
     Problem::new(Reason::UserNotFound, message).with("user", user)
 }
 
@@ -29,7 +32,7 @@ pub(super) fn last_admin() -> Problem {
     Problem::new(
         Reason::LastAdmin,
         "this would remove the cluster's last administrator; first make sure that another user has the permission `admin`, is not \
-         disabled, and has a credential that never expires",
+         disabled, and has a token, password or certificate that never expires",
     )
 }
 
@@ -93,7 +96,7 @@ mod tests {
             (
                 Rejection::LastAdmin,
                 Reason::LastAdmin,
-                "a credential that never expires",
+                "a token, password or certificate that never expires",
             ),
             (
                 Rejection::ProducerOfOtherUser { name: user() },

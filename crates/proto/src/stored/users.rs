@@ -10,10 +10,10 @@ use crate::store;
 
 convert! {
     struct CreateUser => store::CreateUser {
-        name, description, permissions, secret, max_connections, key,
+        name, description, permissions, secret, max_connections, home, key,
     }
     struct UpdateUser => store::UpdateUser {
-        name, description, disabled, max_connections, replace_permissions, disallow, allow,
+        name, description, disabled, max_connections, home, replace_permissions, disallow, allow,
     }
     struct DeleteUser => store::DeleteUser { name }
     struct AddSecret => store::AddSecret { user, secret, end_others_after_ms }
@@ -22,7 +22,7 @@ convert! {
     struct Permission => store::Permission { right, namespace, name, group }
 
     struct UserRow => store::UserRow {
-        id, name, description, disabled, permissions, secrets, max_connections, key,
+        id, name, description, disabled, permissions, secrets, max_connections, home, key,
         created_at => created_at_ms,
     }
     struct Secret => store::Secret {

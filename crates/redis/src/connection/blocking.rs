@@ -35,7 +35,8 @@ impl Connection {
         // Its next request must be read while it waits, however large: the end of its connection may lie behind that.
         self.socket.input.permit(Ok(()));
         let _shown = self.link.show_wait(&broker, &attempt.operations);
-        let mut waiter = broker.wait_for(&self.link.namespace, wanted);
+        let namespace = self.link.database.namespace(broker.caller()).to_owned();
+        let mut waiter = broker.wait_for(&namespace, wanted);
         let first = match (&probe, waiter.has_turn()) {
             (Some(_), true) => self.take_turn(waiter.turn().await?, &attempt).await,
             (Some(probe), false) => match self.perform(probe).await {
@@ -52,7 +53,7 @@ impl Connection {
         }
         // What the attempt would refuse must not seem to work until a message comes.
         self.link.check(&attempt.operations).await?;
-        let holder = broker.holder(&self.link.namespace);
+        let holder = broker.holder(&namespace);
         let _slot = broker.admission().hold(Bound::LongPolls, holder, 1)?;
         while let Some(turn) = self.next_turn(&mut waiter, deadline).await? {
             let reply = self.take_turn(turn, &attempt).await;
@@ -68,9 +69,10 @@ impl Connection {
 
     /// Whether it would get a turn at once.
     async fn is_next(&mut self, wanted: &[Wanted]) -> bool {
-        let namespace = &self.link.namespace;
-        let admitted = self.link.admit().await;
-        admitted.is_ok_and(|broker| broker.wait_for(namespace, wanted.to_vec()).has_turn())
+        self.link.admit().await.is_ok_and(|broker| {
+            let namespace = self.link.database.namespace(broker.caller());
+            broker.wait_for(namespace, wanted.to_vec()).has_turn()
+        })
     }
 
     /// `None` if the time is over, or the node stops.

@@ -24,15 +24,14 @@ use super::work::MoveTargets;
 use crate::commands::Outcome;
 use crate::error::Error;
 use crate::limits::CALL_WAIT_MAX;
-use crate::session::Login;
+use crate::session::{Database, Login};
 
 pub(super) struct Link {
     pub(super) gateway: Arc<Gateway>,
     pub(super) connection: Arc<Connection>,
     readiness: watch::Receiver<Readiness>,
     pub(super) login: Option<Login>,
-    pub(super) namespace: String,
-    pub(super) creates_namespace: bool,
+    pub(super) database: Database,
     /// The method of the newest command, for the list of clients.
     pub(super) method: &'static str,
     /// The turn of a blocked command, while it tries to get its message.
@@ -47,7 +46,7 @@ impl Link {
     pub(super) fn new(
         gateway: &Arc<Gateway>,
         connection: &Arc<Connection>,
-        namespace: String,
+        database: Database,
         presence: Arc<Presence>,
     ) -> Self {
         Self {
@@ -55,8 +54,7 @@ impl Link {
             connection: Arc::clone(connection),
             readiness: gateway.readiness(),
             login: None,
-            namespace,
-            creates_namespace: false,
+            database,
             method: "redis",
             turn: None,
             move_targets: MoveTargets::default(),
@@ -98,8 +96,9 @@ impl Link {
     ) -> BoxFuture<'a, Result<(), Error>> {
         let check = move || async move {
             let broker = self.admit_once(CallKind::Read, Route::Local).await?;
+            let namespace = self.database.namespace(broker.caller());
             for operation in operations {
-                broker.check_operation(&self.namespace, operation).await?;
+                broker.check_operation(namespace, operation).await?;
             }
             Ok(())
         };
@@ -155,7 +154,7 @@ impl Link {
                 let presence = Arc::clone(&self.presence);
                 let is_wanted: IsWanted = Arc::new(move || risk <= presence.risk_max(since));
                 let terms = Terms {
-                    create_namespace: self.creates_namespace,
+                    create_namespace: self.database.is_created_by_push(),
                     turn: self.turn.as_ref(),
                     is_atomic,
                     is_tentative: false,
@@ -217,8 +216,8 @@ impl Link {
         terms: &Terms<'_>,
         operations: &(dyn Fn() -> Vec<Operation> + Sync),
     ) -> Result<(AuthorizedBroker, Vec<Outcome>), Error> {
-        let namespace = &self.namespace;
         let submit = |broker: AuthorizedBroker, deadline| async move {
+            let namespace = self.database.namespace(broker.caller());
             let performing = broker.perform_on(terms.clone(), namespace, operations(), deadline);
             let outcomes = performing.await?;
             Ok((broker, outcomes))

@@ -102,7 +102,7 @@ impl Connection {
             link: Link::new(
                 gateway,
                 connection,
-                settings.namespace_of(0),
+                settings.database(0),
                 Arc::clone(&presence),
             ),
             session: Session::new(Arc::clone(settings), id, connection.from),
@@ -225,8 +225,7 @@ impl Connection {
 
     fn select(&mut self, database: u8) {
         self.session.database = database;
-        self.link.namespace = self.session.settings.namespace_of(database);
-        self.link.creates_namespace = database != 0;
+        self.link.database = self.session.settings.database(database);
     }
 
     async fn control(&mut self, control: Control, pending: Pending) -> Result<(), Error> {

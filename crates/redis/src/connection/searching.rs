@@ -1,7 +1,5 @@
 //! Commands that search a list or a database, which takes several calls of the broker.
 
-use std::mem;
-
 use ticketrail_broker::{Action, AuthorizedBroker, CallKind, Operation, Summary};
 use ticketrail_core::Right;
 use ticketrail_core::command::MessageRef;
@@ -44,13 +42,14 @@ impl Connection {
         search: &Search,
         count: u64,
     ) -> Result<Vec<(u64, MessageRef)>, Error> {
-        let (namespace, Search { name, body, .. }) = (&self.link.namespace, search);
+        let (database, Search { name, body, .. }) = (&self.link.database, search);
         let (from, compared_max) = (search.from, search.compared_max);
         let right = match search.removes() {
             true => Right::Operate,
             false => Right::Peek,
         };
         let find = |broker: AuthorizedBroker, due| async move {
+            let namespace = database.namespace(broker.caller());
             let finding =
                 broker.find_elements(right, namespace, name, body, from, count, compared_max, due);
             finding.await
@@ -87,15 +86,15 @@ impl Connection {
     /// `FLUSHDB` and `FLUSHALL`.
     pub(super) async fn delete_all(&mut self, databases: Vec<u8>) -> Result<Reply, Error> {
         self.flush().await?;
-        let (selected, mut result) = (mem::take(&mut self.link.namespace), Ok(()));
+        let mut result = Ok(());
         for database in databases {
-            self.link.namespace = self.session.settings.namespace_of(database);
+            self.link.database = self.session.settings.database(database);
             result = self.delete_pushed().await;
             if result.is_err() {
                 break;
             }
         }
-        self.link.namespace = selected;
+        self.select(self.session.database);
         result.map(|()| Reply::OK)
     }
 
@@ -118,8 +117,9 @@ impl Connection {
     }
 
     async fn page(&mut self, after: u64, count: usize) -> Result<Page, Error> {
-        let namespace = &self.link.namespace;
+        let database = &self.link.database;
         let list = |broker: AuthorizedBroker, deadline| async move {
+            let namespace = database.namespace(broker.caller());
             broker.scan_names(namespace, after, count, deadline).await
         };
         self.socket

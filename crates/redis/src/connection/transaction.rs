@@ -177,7 +177,7 @@ impl Connection {
         let caller = self.link.connection.login.last_caller();
         let holder = Holder {
             name: caller.as_ref().map_or("", Caller::name),
-            namespace: &self.link.namespace,
+            namespace: (caller.as_ref()).map_or("", |it| self.link.database.namespace(it)),
         };
         let admission = self.link.gateway.admission();
         let held = admission.hold(Bound::HeldBytes, holder, pending.bytes);

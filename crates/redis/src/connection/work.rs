@@ -84,7 +84,8 @@ impl Link {
     }
 
     fn popper(&self, broker: &AuthorizedBroker, place: Place<'_>) -> Option<Popper> {
-        let (namespace, client) = (&self.namespace, &self.connection.client_info());
+        let namespace = self.database.namespace(broker.caller());
+        let client = &self.connection.client_info();
         match place {
             Place::List(list) => broker.popper(namespace, list, client),
             Place::Target(list) => broker.mover(namespace, list, client),

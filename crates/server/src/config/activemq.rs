@@ -21,7 +21,7 @@ pub struct RawActiveMq {
     pub mqtt_listen: Option<String>,
     /// Load balancers that send a PROXY header to `mqtt_listen` (default none).
     pub mqtt_proxy_protocol_from: Option<String>,
-    /// The namespace of all queues and topics, also for AMQP 1.0 and Service Bus. Give all nodes the same (default `default`).
+    /// The namespace for users without a home, also on AMQP 1.0 and Service Bus. Give all nodes the same (default `default`).
     pub namespace: Option<String>,
 }
 

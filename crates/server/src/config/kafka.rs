@@ -32,7 +32,7 @@ pub struct RawKafka {
     /// One address that leads to all nodes, such as a load balancer. Clients are told no other. Give all nodes the same (default
     /// none).
     pub shared_address: Option<String>,
-    /// The namespace whose streams are the topics. Give all nodes the same (default `default`).
+    /// The namespace whose streams are the topics, for users without a home. Give all nodes the same (default `default`).
     pub namespace: Option<String>,
     /// Creates a topic at its first use (default `true`).
     pub auto_create_topics: Option<bool>,

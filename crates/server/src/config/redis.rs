@@ -13,7 +13,7 @@ pub struct RawRedis {
     pub listen: Option<String>,
     /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `listen` (default none).
     pub proxy_protocol_from: Option<String>,
-    /// The namespace of database 0. Any other database N is the namespace `dbN`. Give all nodes the same (default `default`).
+    /// The namespace of database 0, for users without a home. Any other database N is `dbN`. Give all nodes the same (default `default`).
     pub namespace: Option<String>,
     /// Lets `FLUSHDB` and `FLUSHALL` delete the lists and streams that Redis's clients created (default `false`).
     pub allow_flush: Option<bool>,

@@ -18,7 +18,7 @@ pub struct RawSqs {
     pub listen: Option<String>,
     /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `listen` (default none).
     pub proxy_protocol_from: Option<String>,
-    /// The namespace of requests whose access key names none. Give all nodes the same (default `default`).
+    /// The namespace of requests whose access key names none, and whose user has no home. Give all nodes the same (default `default`).
     pub namespace: Option<String>,
     /// The beginning of queue URLs, such as `https://sqs.example.com`, if a proxy changes the host or scheme (default as in the
     /// request).
@@ -37,7 +37,7 @@ pub struct SqsConfig {
     pub listen: Vec<String>,
     /// The load balancers that send a PROXY header to `listen`.
     pub proxy_protocol_from: Proxies,
-    /// The namespace of requests whose access key names none. It need not exist.
+    /// The namespace of requests whose access key names none, and whose user has no home. It need not exist.
     pub namespace: String,
     /// The beginning of queue URLs, without a `/` at its end.
     pub url: Option<String>,

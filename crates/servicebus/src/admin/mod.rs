@@ -171,8 +171,10 @@ impl Peer {
         } else {
             "http"
         };
+        let broker = access.admit(method, kind).await?.broker;
+        let port = &port.for_caller(broker.caller());
         let request = Request {
-            broker: access.admit(method, kind).await?.broker,
+            broker,
             namespace: Namespace::new(&port.namespace)?,
             namespace_name: &port.namespace,
             deadline: deadline(),

@@ -63,13 +63,15 @@ impl Logins {
             .iter()
             .rfind(|(it, ..)| it.covers(path) && !it.has_expired());
         let login = grant.map(|(_, login, _)| login).or(self.own.as_ref());
+        let caller = grant.map(|(.., caller)| caller.clone());
+        let caller = caller.or_else(|| self.port.connection.login.last_caller());
         let lacking = || {
             UNAUTHORIZED.because(format!(
                 "this connection has no token for `{path}`, or that has expired; put one to `$cbs`"
             ))
         };
         Ok(Access {
-            port: self.port.clone(),
+            port: caller.map_or_else(|| self.port.clone(), |it| self.port.for_caller(&it)),
             login: Arc::clone(login.ok_or_else(lacking)?),
             path: Arc::clone(path),
         })

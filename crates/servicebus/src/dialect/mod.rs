@@ -101,10 +101,10 @@ impl ServiceBus {
     /// Whether a client that has logged in by SASL names one of Service Bus's entities.
     fn is_entity(&self, path: &str) -> bool {
         let port = &self.logins.port;
-        let caller = port.connection.login.last_caller();
-        let broker = caller.map(|it| port.gateway.broker_for(&it));
-        let topic = broker.zip(Name::new(&port.namespace, path, "address").ok());
-        let topic = topic.and_then(|(broker, name)| broker.known_exchange(name).ok());
+        let topic = port.connection.login.last_caller().and_then(|caller| {
+            let name = Name::new(caller.namespace_or(&port.namespace), path, "address").ok()?;
+            port.gateway.broker_for(&caller).known_exchange(name).ok()
+        });
         path.contains(SUBSCRIPTIONS)
             || path.ends_with(DEAD_LETTERS)
             || topic.is_some_and(|it| it.labels.contains_key(KIND_LABEL))

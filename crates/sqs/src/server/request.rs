@@ -176,7 +176,7 @@ impl Request<'_> {
             connection,
             settings: &port.settings,
             method: operation.method,
-            namespace: caller.namespace().unwrap_or(&port.settings.namespace),
+            namespace: caller.namespace_or(&port.settings.namespace),
             broker: admitted.broker,
             region: login.region().unwrap_or(DEFAULT_REGION),
             head: self.head,

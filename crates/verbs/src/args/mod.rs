@@ -94,7 +94,7 @@ pub(crate) use top::{SortBy, Top};
 pub(crate) use topology::{ApplyFile, ImportFile, Topology};
 pub(crate) use transact::Transact;
 pub(crate) use transaction::Transaction;
-pub(crate) use user::{CreateUser, Permissions, Rights, Rotate, User};
+pub(crate) use user::{CreateUser, Permissions, Rights, Rotate, User, UserSettings};
 
 /// Ticketrail: a replicated message broker. Every confirmed message is on the disks of a majority.
 #[derive(Debug, Parser)]

@@ -229,7 +229,7 @@ pub(crate) struct Rotate {
     pub(crate) valid_for: Option<Duration>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, PartialEq, Args)]
 pub(crate) struct UserSettings {
     /// A description of who or what this user is
     #[arg(long, value_name = "TEXT")]
@@ -237,6 +237,9 @@ pub(crate) struct UserSettings {
     /// The maximum number of connections per node, or 0 for no per-user limit
     #[arg(long, value_name = "N")]
     pub(crate) max_connections: Option<u32>,
+    /// The namespace in which it works where a protocol names none, as Kafka's does, or '' for that of the port's settings
+    #[arg(long, value_name = "NAMESPACE")]
+    pub(crate) home: Option<String>,
 }
 
 /// What `allow` and `disallow` name.

@@ -1,4 +1,4 @@
-//! Chooses a namespace when the command names none and the user has no permission in `default`.
+//! Chooses a namespace when the command names none, and the user has a home or no permission in `default`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,7 +16,8 @@ use crate::show;
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 impl Context {
-    /// If no namespace was named and the user has no rights in `default`, switches to their only namespace, or lists their namespaces.
+    /// If no namespace was named, switches to the user's home. Without one, and without rights in `default`, switches to their only
+    /// namespace, or lists their namespaces.
     pub(crate) async fn in_own_namespace(mut self) -> Result<Self> {
         if !self.client.has_login() || self.names_namespace()? {
             return Ok(self);
@@ -27,6 +28,12 @@ impl Context {
             Ok(Err(error)) if error.is(Reason::NotLoggedIn) => return Err(error.into()),
             _ => return Ok(self),
         };
+        if !user.home.is_empty() {
+            let text = format!("using your home namespace `{}`", show::name(&user.home));
+            self.show.note(&text);
+            self.switch_to(&user.home);
+            return Ok(self);
+        }
         let on_names = user
             .permissions
             .iter()
@@ -42,8 +49,7 @@ impl Context {
             .filter(|only| own.len() == 1 && !only.ends_with('*'))
         {
             Some(&only) => {
-                self.client = self.client.with_namespace(only);
-                only.clone_into(&mut self.global.namespace);
+                self.switch_to(only);
                 format!("using namespace {names}, the only one in which you have permissions")
             }
             None => format!(
@@ -52,6 +58,11 @@ impl Context {
         };
         self.show.note(&text);
         Ok(self)
+    }
+
+    fn switch_to(&mut self, namespace: &str) {
+        self.client = self.client.with_namespace(namespace);
+        namespace.clone_into(&mut self.global.namespace);
     }
 
     fn names_namespace(&self) -> Result<bool> {

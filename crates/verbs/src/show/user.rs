@@ -185,6 +185,7 @@ pub(crate) fn pairs(user: &User) -> Vec<(&'static str, String)> {
         Some(("user", name(&user.name))),
         text(&user.description).map(|text| ("description", name(text))),
         user.disabled.then(|| ("state", "disabled".to_owned())),
+        text(&user.home).map(|home| ("home", name(home))),
         (user.max_connections > 0).then_some(("connections", connections)),
         user.created_at.map(|time| ("created", second(Some(&time)))),
     ];
@@ -259,6 +260,7 @@ pub(crate) fn json(user: &User) -> Value {
         "description": user.description,
         "disabled": user.disabled,
         "max_connections": user.max_connections,
+        "home": text(&user.home),
         "created_at": time_json(user.created_at.as_ref()),
         "permissions": permissions_json(&user.permissions),
         "secrets": secrets.collect::<Vec<_>>(),

@@ -54,6 +54,10 @@ fn sign(dice: &mut Dice, model: &Model, command: &mut Command) {
     }
 }
 
+fn home(dice: &mut Dice) -> String {
+    (*dice.pick(&["", "default", "other"])).to_owned()
+}
+
 fn command(dice: &mut Dice, model: &Model) -> Command {
     let name = (*dice.pick(&NAMES)).to_owned();
     match dice.below(20) {
@@ -63,6 +67,7 @@ fn command(dice: &mut Dice, model: &Model) -> Command {
             permissions: permissions(dice),
             secret: (!dice.one_in(4)).then(|| secret(dice)),
             max_connections: dice.below(2) as u32,
+            home: dice.maybe(4, home).unwrap_or_default(),
             key: dice.below(3).into(),
         }),
         4..=7 => {
@@ -74,6 +79,7 @@ fn command(dice: &mut Dice, model: &Model) -> Command {
                 description: dice.maybe(4, |dice| dice.below(2).to_string()),
                 disabled: dice.maybe(3, |dice| dice.one_in(2)),
                 max_connections: dice.maybe(4, |dice| dice.below(2) as u32),
+                home: dice.maybe(4, home),
                 replace_permissions: dice.one_in(8),
                 disallow,
                 allow: permissions(dice),

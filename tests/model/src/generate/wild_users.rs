@@ -52,6 +52,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             permissions: permissions(dice),
             secret: dice.maybe(2, secret),
             max_connections: small(dice),
+            home: dice.maybe(4, name).unwrap_or_default(),
             key: number(dice).into(),
         }),
         4..=7 => Command::UpdateUser(UpdateUser {
@@ -59,6 +60,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             description: dice.maybe(3, description),
             disabled: dice.maybe(3, coin),
             max_connections: dice.maybe(3, small),
+            home: dice.maybe(4, name),
             replace_permissions: dice.one_in(4),
             disallow: permissions(dice),
             allow: permissions(dice),

@@ -376,6 +376,7 @@ class User(google.protobuf.message.Message):
     SECRETS_FIELD_NUMBER: builtins.int
     MAX_CONNECTIONS_FIELD_NUMBER: builtins.int
     CREATED_AT_FIELD_NUMBER: builtins.int
+    HOME_FIELD_NUMBER: builtins.int
     name: builtins.str
     """1..128 bytes, without `:` and control characters."""
     description: builtins.str
@@ -384,6 +385,10 @@ class User(google.protobuf.message.Message):
     """A disabled user cannot authenticate, and keeps its permissions and credentials."""
     max_connections: builtins.int
     """How many connections it may have on each node. 0 means no limit of its own."""
+    home: builtins.str
+    """The namespace in which it works on the ports whose protocols name none, such as Kafka's. Empty
+    for that of the port's settings. It grants no permission. Since release 0.5.0.
+    """
     @property
     def permissions(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Permission]:
         """Up to 100 permissions. The user may do what any of them allows."""
@@ -408,9 +413,10 @@ class User(google.protobuf.message.Message):
         secrets: collections.abc.Iterable[global___Secret] | None = ...,
         max_connections: builtins.int = ...,
         created_at: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        home: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["created_at", b"created_at"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["created_at", b"created_at", "description", b"description", "disabled", b"disabled", "max_connections", b"max_connections", "name", b"name", "permissions", b"permissions", "secrets", b"secrets"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["created_at", b"created_at", "description", b"description", "disabled", b"disabled", "home", b"home", "max_connections", b"max_connections", "name", b"name", "permissions", b"permissions", "secrets", b"secrets"]) -> None: ...
 
 global___User = User
 
@@ -474,12 +480,15 @@ class CreateUserRequest(google.protobuf.message.Message):
     PERMISSIONS_FIELD_NUMBER: builtins.int
     SECRET_FIELD_NUMBER: builtins.int
     MAX_CONNECTIONS_FIELD_NUMBER: builtins.int
+    HOME_FIELD_NUMBER: builtins.int
     name: builtins.str
     """See User."""
     description: builtins.str
     """See User."""
     max_connections: builtins.int
     """See User."""
+    home: builtins.str
+    """See User. The namespace must exist. Since release 0.5.0."""
     @property
     def permissions(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Permission]:
         """Its first permissions."""
@@ -496,9 +505,10 @@ class CreateUserRequest(google.protobuf.message.Message):
         permissions: collections.abc.Iterable[global___Permission] | None = ...,
         secret: global___NewSecret | None = ...,
         max_connections: builtins.int = ...,
+        home: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["secret", b"secret"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["description", b"description", "max_connections", b"max_connections", "name", b"name", "permissions", b"permissions", "secret", b"secret"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["description", b"description", "home", b"home", "max_connections", b"max_connections", "name", b"name", "permissions", b"permissions", "secret", b"secret"]) -> None: ...
 
 global___CreateUserRequest = CreateUserRequest
 
@@ -639,6 +649,7 @@ class UpdateUserRequest(google.protobuf.message.Message):
     ALLOW_FIELD_NUMBER: builtins.int
     DISALLOW_FIELD_NUMBER: builtins.int
     REPLACE_PERMISSIONS_FIELD_NUMBER: builtins.int
+    HOME_FIELD_NUMBER: builtins.int
     name: builtins.str
     """Its name."""
     description: builtins.str
@@ -649,6 +660,10 @@ class UpdateUserRequest(google.protobuf.message.Message):
     """See User."""
     replace_permissions: builtins.bool
     """Remove all permissions before `allow` is added."""
+    home: builtins.str
+    """See User. The namespace must exist, and `anonymous` cannot have one. A change closes the
+    connections that used the old one. Since release 0.5.0.
+    """
     @property
     def allow(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Permission]:
         """Permissions to add. One that the user has already changes nothing."""
@@ -669,13 +684,16 @@ class UpdateUserRequest(google.protobuf.message.Message):
         allow: collections.abc.Iterable[global___Permission] | None = ...,
         disallow: collections.abc.Iterable[global___Permission] | None = ...,
         replace_permissions: builtins.bool = ...,
+        home: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_description", b"_description", "_disabled", b"_disabled", "_max_connections", b"_max_connections", "description", b"description", "disabled", b"disabled", "max_connections", b"max_connections"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_description", b"_description", "_disabled", b"_disabled", "_max_connections", b"_max_connections", "allow", b"allow", "description", b"description", "disabled", b"disabled", "disallow", b"disallow", "max_connections", b"max_connections", "name", b"name", "replace_permissions", b"replace_permissions"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_description", b"_description", "_disabled", b"_disabled", "_home", b"_home", "_max_connections", b"_max_connections", "description", b"description", "disabled", b"disabled", "home", b"home", "max_connections", b"max_connections"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_description", b"_description", "_disabled", b"_disabled", "_home", b"_home", "_max_connections", b"_max_connections", "allow", b"allow", "description", b"description", "disabled", b"disabled", "disallow", b"disallow", "home", b"home", "max_connections", b"max_connections", "name", b"name", "replace_permissions", b"replace_permissions"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_description", b"_description"]) -> typing.Literal["description"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_disabled", b"_disabled"]) -> typing.Literal["disabled"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_home", b"_home"]) -> typing.Literal["home"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_connections", b"_max_connections"]) -> typing.Literal["max_connections"] | None: ...
 

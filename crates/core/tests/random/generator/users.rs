@@ -41,6 +41,7 @@ impl Generator {
                 permissions: self.permissions(),
                 secret: self.random.one_in(2).then(|| self.secret()),
                 max_connections: self.number32(3),
+                home: String::new(),
                 key: self.number(3).into(),
             }),
             2..=4 => Command::UpdateUser(UpdateUser {
@@ -48,6 +49,7 @@ impl Generator {
                 description: self.random.one_in(4).then(|| self.queue()),
                 disabled: self.random.one_in(4).then(|| self.random.one_in(2)),
                 max_connections: self.random.one_in(4).then(|| self.number32(3)),
+                home: self.random.one_in(4).then(|| self.namespace()),
                 replace_permissions: self.random.one_in(4),
                 disallow: self.permissions(),
                 allow: self.permissions(),

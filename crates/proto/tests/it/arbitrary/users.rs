@@ -71,25 +71,26 @@ pub(super) fn quota() -> impl Strategy<Value = Quota> {
 }
 
 pub(super) fn command() -> impl Strategy<Value = Command> {
-    let numbers = any::<(u32, u128)>();
+    let numbers = (any::<u32>(), name(), any::<u128>());
     let create = (name(), name(), permissions(), of(new_secret()), numbers).prop_map(
-        |(name, description, permissions, secret, (max_connections, key))| {
+        |(name, description, permissions, secret, (max_connections, home, key))| {
             Command::CreateUser(CreateUser {
                 name,
                 description,
                 permissions,
                 secret,
                 max_connections,
+                home,
                 key,
             })
         },
     );
-    let changes = (any::<(Option<bool>, bool)>(), of(0_u32..3));
+    let changes = (any::<(Option<bool>, bool)>(), of(0_u32..3), of(name()));
     let update = (name(), of(name()), changes, permissions(), permissions()).prop_map(
         |(
             name,
             description,
-            ((disabled, replace_permissions), max_connections),
+            ((disabled, replace_permissions), max_connections, home),
             disallow,
             allow,
         )| {
@@ -98,6 +99,7 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
                 description,
                 disabled,
                 max_connections,
+                home,
                 replace_permissions,
                 disallow,
                 allow,
@@ -148,10 +150,10 @@ pub(super) fn row() -> impl Strategy<Value = Row> {
         ends_at: new.valid_for_ms.map(WallTime),
         session_of: new.made_with,
     });
-    let numbers = any::<(u64, bool, u32, u128, u64)>();
+    let numbers = (any::<(u64, bool, u32, u128, u64)>(), name());
     let user = (name(), name(), permissions(), vec(secret, 0..3), numbers).prop_map(
         |(name, description, permissions, secrets, numbers)| {
-            let (id, disabled, max_connections, key, created_at) = numbers;
+            let ((id, disabled, max_connections, key, created_at), home) = numbers;
             Row::User(Arc::new(UserRow {
                 id: UserId(id),
                 name,
@@ -160,6 +162,7 @@ pub(super) fn row() -> impl Strategy<Value = Row> {
                 permissions,
                 secrets,
                 max_connections,
+                home,
                 key,
                 created_at: WallTime(created_at),
             }))

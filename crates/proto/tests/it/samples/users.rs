@@ -53,6 +53,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         permissions: vec![in_groups()],
         secret: Some(new_secret()),
         max_connections: 40,
+        home: String::new(),
         key: ID,
     };
     let update = UpdateUser {
@@ -60,9 +61,19 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         description: Some(String::new()),
         disabled: Some(false),
         max_connections: Some(0),
+        home: None,
         replace_permissions: true,
         disallow: vec![in_groups()],
         allow: Right::BROAD.map(Permission::everywhere).into(),
+    };
+    let at_home = CreateUser {
+        home: "shop".to_owned(),
+        ..create.clone()
+    };
+    let without_home = UpdateUser {
+        name: name(),
+        home: Some(String::new()),
+        ..UpdateUser::default()
     };
     let narrow = UpdateUser {
         name: name(),
@@ -97,6 +108,11 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     let all = [
         ("create_user", Command::CreateUser(create)),
         ("update_user", Command::UpdateUser(update)),
+        ("create_user_with_a_home", Command::CreateUser(at_home)),
+        (
+            "update_user_without_a_home",
+            Command::UpdateUser(without_home),
+        ),
         (
             "update_user_with_narrow_rights",
             Command::UpdateUser(narrow),
@@ -156,12 +172,17 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             session_of: None,
         }],
         max_connections: 40,
+        home: String::new(),
         key: ID,
         created_at: time,
     };
     let mut logged_in = user.clone();
     logged_in.secrets[0].kind = SecretKind::TOKEN;
     logged_in.secrets[0].session_of = Some(SecretId(9));
+    let at_home = UserRow {
+        home: "shop".to_owned(),
+        ..user.clone()
+    };
     let audit = AuditRow {
         number: 1 << 33,
         time,
@@ -193,6 +214,11 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     };
     vec![
         ("user", RowKey::User(BILLING), Row::User(Arc::new(user))),
+        (
+            "user_with_a_home",
+            RowKey::User(BILLING),
+            Row::User(Arc::new(at_home)),
+        ),
         (
             "user_with_a_session",
             RowKey::User(BILLING),

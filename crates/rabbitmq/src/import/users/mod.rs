@@ -196,6 +196,7 @@ impl RawUser {
         Ok(CreateUserRequest {
             name: self.name.clone(),
             description: String::new(),
+            home: String::new(),
             permissions,
             secret: Some(NewSecret {
                 kind: Some(Kind::PasswordHash(hash)),

@@ -216,6 +216,7 @@ impl Change<'_> {
                 json!(before.max_connections),
                 json!(wanted.max_connections),
             ),
+            ("home", json!(before.home), json!(wanted.home)),
         ];
         let changed = settings
             .into_iter()
@@ -234,6 +235,7 @@ impl Change<'_> {
                 permissions: wanted.permissions.clone(),
                 secret: None,
                 max_connections: wanted.max_connections,
+                home: wanted.home.clone(),
             };
             client.create_user(request).await?;
             if !wanted.disabled {
@@ -247,6 +249,8 @@ impl Change<'_> {
             // Send `disabled` only if it changes, since somebody may have disabled the user after we read the list.
             disabled: (wanted.disabled != was_disabled).then_some(wanted.disabled),
             max_connections: Some(wanted.max_connections),
+            // A cluster that is being upgraded refuses this field.
+            home: Some(wanted.home).filter(|home| self.before.is_some_and(|it| it.home != *home)),
             allow: wanted.permissions,
             disallow: Vec::new(),
             replace_permissions: true,
@@ -276,6 +280,7 @@ impl Change<'_> {
             "description": self.wanted.description,
             "disabled": self.wanted.disabled,
             "max_connections": self.wanted.max_connections,
+            "home": Some(&self.wanted.home).filter(|it| !it.is_empty()),
             "added": shown::permissions_json(&self.added),
             "removed": shown::permissions_json(&self.removed),
             "dry_run": dry_run,

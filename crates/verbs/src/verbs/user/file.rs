@@ -26,6 +26,8 @@ struct Declared {
     disabled: Option<bool>,
     #[serde(skip_serializing_if = "is_default")]
     max_connections: u32,
+    #[serde(skip_serializing_if = "is_default")]
+    home: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     allow: Vec<Allow>,
 }
@@ -48,6 +50,7 @@ impl UsersFile {
             description: user.description.clone(),
             disabled: user.disabled.then_some(true),
             max_connections: user.max_connections,
+            home: user.home.clone(),
             allow: allows(&user.permissions),
         };
         let users = users.iter().map(|user| (user.name.clone(), declared(user)));
@@ -80,6 +83,7 @@ impl UsersFile {
                 description: declared.description,
                 disabled: declared.disabled.unwrap_or_default(),
                 max_connections: declared.max_connections,
+                home: declared.home,
                 permissions,
                 ..User::default()
             };
@@ -144,6 +148,7 @@ mod tests {
                 description: "the \"billing\" service".to_owned(),
                 disabled: true,
                 max_connections: 5,
+                home: "shop".to_owned(),
                 ..user("billing", billing)
             },
         ];

@@ -13,10 +13,11 @@ mod secrets;
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use ticketrail_client::proto::{SecretUse, UpdateUserRequest};
+use ticketrail_client::proto::{self, SecretUse, UpdateUserRequest};
 
-use crate::args::User;
+use crate::args::{User, UserSettings};
 use crate::failure::{Failure, Result};
+use crate::invocation::rights::matches;
 use crate::invocation::{Context, consent};
 use crate::show::user::ANONYMOUS;
 use crate::show::{self, access, quoted, time_json, user as shown};
@@ -44,13 +45,14 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
             group,
         } => allow::explain(context, &name, right, queue, group).await,
         User::Update { name, settings } => {
-            if settings.description.is_none() && settings.max_connections.is_none() {
-                let text = "nothing to change: give --description or --max-connections; permissions are changed by `ticketrail user allow`";
+            if settings == UserSettings::default() {
+                let text = "nothing to change: give --description, --max-connections or --home; permissions are changed by `ticketrail user allow`";
                 return Err(Failure::Usage(text.to_owned()));
             }
             let request = UpdateUserRequest {
                 description: settings.description,
                 max_connections: settings.max_connections,
+                home: settings.home,
                 ..change(name)
             };
             update(context, request, ["updated", "is like that already"]).await
@@ -144,6 +146,7 @@ async fn show(context: &Context, name: &str) -> Result {
 
 /// Updates a user. The first of `words` is printed if the user has changed, else the second.
 async fn update(context: &Context, request: UpdateUserRequest, words: [&str; 2]) -> Result {
+    let sets_home = request.home.is_some();
     let updated = context.client.update_user(request).await?;
     let user = updated.user.unwrap_or_default();
     let sentence = format!(
@@ -153,7 +156,25 @@ async fn update(context: &Context, request: UpdateUserRequest, words: [&str; 2])
     );
     let mut object = shown::json(&user);
     object["changed"] = updated.changed.into();
-    context.done(&sentence, &object)
+    context.done(&sentence, &object)?;
+    let home = &user.home;
+    let works_there = (user.permissions.iter()).any(|one| matches(&one.namespace, home));
+    if sets_home && !home.is_empty() && !works_there {
+        context.advise(&format!(
+            "it has no permissions in its home yet: {}",
+            allow_command(&user)
+        ));
+    }
+    Ok(())
+}
+
+/// The command that gives a user its first permission.
+fn allow_command(user: &proto::User) -> String {
+    let command = format!("ticketrail user allow {} RIGHT PATTERN", quoted(&user.name));
+    match &*user.home {
+        "" => command,
+        home => format!("{command} --namespace {}", quoted(home)),
+    }
 }
 
 async fn delete(context: &Context, name: &str, yes: bool) -> Result {

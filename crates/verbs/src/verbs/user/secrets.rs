@@ -67,6 +67,7 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
         permissions: Vec::new(),
         secret: kind.map(|kind| new_secret(kind, args.valid_for)),
         max_connections: args.settings.max_connections.unwrap_or_default(),
+        home: args.settings.home.unwrap_or_default(),
     };
     let created = context.client.create_user(request).await?;
     let user = created.user.unwrap_or_default();
@@ -87,10 +88,8 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
         }
         hand_over(context, &created.token, file.as_ref(), words, object)?;
     }
-    let user = quoted(&user.name);
-    context.advise(&format!(
-        "it has no permissions yet: ticketrail user allow {user} RIGHT PATTERN"
-    ));
+    let command = super::allow_command(&user);
+    context.advise(&format!("it has no permissions yet: {command}"));
     Ok(())
 }
 

@@ -46,6 +46,11 @@ impl Asking {
                 allow: allow
             });
             self.expect(4, "redrive", users.update_user(narrow).await);
+            let home = with!(UpdateUserRequest {
+                name: user,
+                home: "default"
+            });
+            self.expect(5, "home", users.update_user(home).await);
         }
         let add = with!(AddSecretRequest {
             user: user,
