@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import secrets
 
 import pytest
 from adapters import PROTOCOLS, Access, new_name
@@ -9,8 +10,9 @@ from adapters.amqp import Amqp
 from adapters.grpc import Grpc
 from adapters.mqtt import Mqtt
 from adapters.redis import Redis
+from adapters.servicebus import ServiceBus
 from device import Device
-from steps import new_user, round_trip
+from steps import new_user, refused, round_trip
 from support import Site, wait_for
 from support.fixtures import ports
 from support.relay import Relay
@@ -25,7 +27,9 @@ def protocol(request):
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory, pytestconfig):
-    with Site(tmp_path_factory.mktemp("homes"), **ports(pytestconfig)) as site:
+    folder = tmp_path_factory.mktemp("homes")
+    (key := folder / "signing.key").write_text(secrets.token_hex(32))
+    with Site(folder, f"sqs.signing_key_file = '{key}'", **ports(pytestconfig)) as site:
         site.require_login()
         yield site
 
@@ -56,11 +60,14 @@ def test_a_client_works_in_its_home_and_leaves_when_that_changes(protocol, site,
     with Relay(protocol.port_of(site.node)) as relay, protocol(user._replace(port=relay.port), queue) as idle:
         idle.publish("left behind")
         site.cli("user", "allow", user.user, "configure,publish,consume,peek", "*")
-        site.cli("user", "update", user.user, "--home=")
+        if protocol.listed_as == "kafka":
+            refusal = site.cluster.cli("user", "update", user.user, "--home=", env=site.env, check=False)
+            assert refusal.returncode != 0 and "has 1 Kafka connection" in refusal.stderr
+        site.cli("user", "update", user.user, "--home=", "--force")
         (link,) = relay.links
         wait_for(lambda: link.is_closed)
     assert protocol.create(user) in queues(site, "default")
-    site.cli("user", "update", user.user, "--home", home)
+    site.cli("user", "update", user.user, "--home", home, "--force")
     with protocol(user, queue) as worker:
         assert worker.take() == "left behind"
         # That adapter watches its acknowledgement through gRPC, in `default`.
@@ -87,6 +94,39 @@ def test_the_command_line_uses_the_home_unless_a_namespace_is_named(site, home):
     assert f'home = "{home}"' in site.cli("user", "export")
     mistyped = site.cluster.cli("user", "update", user.user, "--home", f"{home}x", env=site.env, check=False)
     assert mistyped.returncode != 0 and f"`{home}x` not found" in mistyped.stderr
+
+
+def test_the_command_line_says_why_programs_would_fail_in_a_home(site, home):
+    def remarks(*arguments):
+        return site.cluster.cli(*arguments, env=site.env).stderr
+
+    site.cli("user", "create", name := new_name("user"), "--home", home)
+    assert f"no permissions in its home `{home}`" in remarks("user", "allow", name, "publish", "*")
+    assert f"add --namespace {home}" in remarks("user", "explain", name, "publish", "events")
+    assert "still the home of 1 user" in remarks("namespace", "delete", home)
+    (file := site.folder / "users.toml").write_text(f"users.{name}.home = '{home}'")
+    assert f"namespace create {home}" in remarks("user", "apply", file, "--dry-run")
+
+
+def test_an_access_key_does_not_take_the_namespace_of_its_administrator(site, home):
+    create = "--output=json", "user", "create", new_name("user"), "--access-key", "--home", home
+    site.cli("namespace", "create", "operations")
+    (key,) = json.loads(site.cli(*create, namespace="operations"))["secrets"]
+    assert key["namespace"] is None
+
+
+def test_a_link_of_service_bus_ends_when_its_new_token_has_another_home(site, home):
+    first, second = resident(site, home), new_user(site)
+    queue = ServiceBus.create(first)
+    site.cli("queue", "create", queue)
+    site.cli("user", "allow", second.user, "publish", queue)
+    with ServiceBus(first, queue) as client:
+        client.publish("at home")
+        client.access, link = second, client.sender._handler
+        link._cbs_authenticator.update_token()
+        with refused(ServiceBus):
+            wait_for(lambda: client.publish("still at home"))
+    assert site.cli("--output=json", "queue", "peek", queue) == ""
 
 
 def test_only_database_0_of_redis_is_the_home_and_it_follows_the_login(site, home):

@@ -205,7 +205,7 @@ def test_a_rule_gives_a_home_unless_the_user_has_its_own(site):
         for namespace in "of-rule", "own":
             site.cli("namespace", "create", namespace)
         site.cli("queue", "show", RawKafka.create(user), "--namespace=of-rule")
-        site.cli("user", "update", name_of(site, user.token), "--home=own")
+        site.cli("user", "update", name_of(site, user.token), "--home=own", "--force")
         site.cli("queue", "show", RawKafka.create(user), "--namespace=own")
     finally:
         site.change_rules(WORKERS)

@@ -343,8 +343,8 @@ type Secret struct {
 	// For an access key, what AWS SDKs call its id: `TRAK`, then `id` in capitals. Since release
 	// 0.4.0.
 	AccessKeyId string `protobuf:"bytes,7,opt,name=access_key_id,json=accessKeyId,proto3" json:"access_key_id,omitempty"`
-	// For an access key, the namespace of its requests. Empty means the setting `sqs.namespace` of
-	// the node that receives them. Since release 0.4.0.
+	// For an access key, the namespace of its requests. Empty means the user's home, or else the
+	// port's setting, such as `sqs.namespace`. Since release 0.4.0.
 	Namespace string `protobuf:"bytes,8,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// It also works with SCRAM on the Kafka port. Every token does that a cluster of release 0.4.0 or
 	// later has generated, and a password that was given as `scram_password`. Since release 0.4.0.

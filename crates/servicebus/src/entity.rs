@@ -50,6 +50,13 @@ impl Access {
         &self.port.namespace
     }
 
+    /// Logs in, since a client with only a certificate has no caller before its first link.
+    pub(crate) async fn in_home(self) -> Result<Self> {
+        let admitted = self.admit("connect", CallKind::Read).await?;
+        let port = self.port.for_caller(admitted.broker.caller());
+        Ok(Self { port, ..self })
+    }
+
     pub(crate) fn name(&self) -> Result<Name<'_>> {
         Ok(Name::new(self.namespace(), &self.path, "entity")?)
     }

@@ -18120,8 +18120,8 @@ pub struct Secret {
     /// 0.4.0.
     #[prost(string, tag = "7")]
     pub access_key_id: ::prost::alloc::string::String,
-    /// For an access key, the namespace of its requests. Empty means the setting `sqs.namespace` of
-    /// the node that receives them. Since release 0.4.0.
+    /// For an access key, the namespace of its requests. Empty means the user's home, or else the
+    /// port's setting, such as `sqs.namespace`. Since release 0.4.0.
     #[prost(string, tag = "8")]
     pub namespace: ::prost::alloc::string::String,
     /// It also works with SCRAM on the Kafka port. Every token does that a cluster of release 0.4.0 or

@@ -41,7 +41,7 @@ pub enum Cap {
     Members,
     /// The size of the members' profiles and assignments.
     MemberBytes,
-    /// The size of all positions. Kafka's clients are all in one namespace, so what counts is how much the position's stream holds.
+    /// The size of all positions. Many clients of Kafka share one namespace, so what counts is how much the position's stream holds.
     PositionBytes,
     /// The size of the transactions that are open or being aborted.
     TransactionBytes,

@@ -79,7 +79,7 @@ pub(super) fn open(
             (true, true) => Link::Replies(path, own_address),
             (true, false) => Link::Requests(path),
             (false, false) => {
-                let access = access?;
+                let access = access?.in_home().await?;
                 access
                     .entity(
                         &access.admit("send", CallKind::Read).await?.broker,
@@ -89,7 +89,7 @@ pub(super) fn open(
                 Link::Sender(Sender::new(access))
             }
             (false, true) => {
-                let access = access?;
+                let access = access?.in_home().await?;
                 let source = source(&access, session, wait, &mut reply).await?;
                 Link::Receiver(Receiving {
                     access,

@@ -24,7 +24,7 @@ use self::logins::Logins;
 use self::work::{Done, Settlements, Work};
 use crate::delivery::name_lock;
 use crate::entity::Access;
-use crate::error::{Failure, Result, SESSION_TAKEN, TIMEOUT};
+use crate::error::{Failure, Result, SESSION_TAKEN, TIMEOUT, UNAUTHORIZED};
 use crate::limits::TOKEN_CHECK_EVERY;
 use crate::links::Call;
 use crate::links::receiver::{Batch, Receiver};
@@ -270,7 +270,7 @@ impl ServiceBus {
         Ok(true)
     }
 
-    /// Gives each link its newest token, and ends those that have none.
+    /// Gives each link its newest token, and ends those that have none for their namespace.
     fn check_tokens(&mut self, endpoint: &mut Endpoint, out: &mut BytesMut) {
         let mut expired = Vec::new();
         for (id, link) in &mut self.links {
@@ -278,7 +278,12 @@ impl ServiceBus {
                 link
             {
                 match self.logins.access(&access.path) {
-                    Ok(newest) => *access = newest,
+                    Ok(newest) if newest.namespace() == access.namespace() => *access = newest,
+                    Ok(_) => {
+                        let why =
+                            "the newest token has another home namespace; open the link again";
+                        expired.push((*id, UNAUTHORIZED.because(why)));
+                    }
                     Err(failure) => expired.push((*id, failure)),
                 }
             }

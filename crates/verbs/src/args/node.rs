@@ -199,7 +199,7 @@ pub struct Serve {
         value_name = "LIST"
     )]
     pub redis_proxy_protocol_from: Option<String>,
-    /// The namespace of Redis's database 0 [default: default]
+    /// The namespace of Redis's database 0, for users without a home [default: default]
     #[arg(long, env = "TICKETRAIL_REDIS_NAMESPACE", value_name = "NAME")]
     pub redis_namespace: Option<String>,
     /// Let FLUSHDB and FLUSHALL delete the lists and streams that Redis's clients created
@@ -211,7 +211,7 @@ pub struct Serve {
     /// The load balancers that send a PROXY header to --sqs-listen [default: none]
     #[arg(long, env = "TICKETRAIL_SQS_PROXY_PROTOCOL_FROM", value_name = "LIST")]
     pub sqs_proxy_protocol_from: Option<String>,
-    /// The namespace of SQS's requests whose access key names none [default: default]
+    /// The namespace of SQS's requests whose access key names none, for users without a home [default: default]
     #[arg(long, env = "TICKETRAIL_SQS_NAMESPACE", value_name = "NAME")]
     pub sqs_namespace: Option<String>,
     /// The beginning of SQS's queue URLs, if a proxy changes the host or scheme [default: as in the request]
@@ -249,7 +249,7 @@ pub struct Serve {
         value_name = "HOST:PORT"
     )]
     pub kafka_shared_address: Option<String>,
-    /// The namespace whose streams are Kafka's topics [default: default]
+    /// The namespace whose streams are Kafka's topics, for users without a home [default: default]
     #[arg(long, env = "TICKETRAIL_KAFKA_NAMESPACE", value_name = "NAME")]
     pub kafka_namespace: Option<String>,
     /// Whether a Kafka topic is created at its first use [default: true]
@@ -310,7 +310,7 @@ pub struct Serve {
         value_name = "LIST"
     )]
     pub activemq_mqtt_proxy_protocol_from: Option<String>,
-    /// The namespace of the queues and topics of OpenWire, STOMP, MQTT, AMQP 1.0 and Service Bus [default: default]
+    /// The namespace of the queues and topics of OpenWire, STOMP, MQTT, AMQP 1.0 and Service Bus, for users without a home [default: default]
     #[arg(long, env = "TICKETRAIL_ACTIVEMQ_NAMESPACE", value_name = "NAME")]
     pub activemq_namespace: Option<String>,
     /// The file with the providers and rules of single sign-on [default: none]

@@ -96,12 +96,15 @@ pub(crate) enum User {
         #[arg(long)]
         group: Option<String>,
     },
-    /// Change a user's description or connection limit
+    /// Change a user's description, connection limit or home namespace
     Update {
         /// The user
         name: String,
         #[command(flatten)]
         settings: UserSettings,
+        /// Change the home although the user is connected to Kafka's port. A running consumer then skips or repeats records
+        #[arg(long, requires = "home")]
+        force: bool,
     },
     /// Prevent a user from authenticating. It keeps its permissions and credentials
     Disable {

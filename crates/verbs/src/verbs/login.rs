@@ -242,6 +242,7 @@ pub(super) async fn who_am_i(context: &Context) -> Result {
         None => origin,
     };
     let mut pairs = vec![("user", name(&user.name)), ("login", login)];
+    pairs.extend((!user.home.is_empty()).then(|| ("home", name(&user.home))));
     let end = own.and_then(|own| own.ends_at);
     pairs.extend(end.map(|end| ("until", second(Some(&end)))));
     let mut object = shown::json(&user);

@@ -176,5 +176,7 @@ fn limits(namespace: &proto::Namespace) -> impl Iterator<Item = (&'static str, S
 async fn delete(context: &Context, name: String) -> Result {
     context.client.delete_namespace(&name).await?;
     let object = json!({ "namespace": name, "deleted": true });
-    context.done(&format!("namespace `{name}` deleted"), &object)
+    context.done(&format!("namespace `{name}` deleted"), &object)?;
+    super::user::home::remark_on_deleted(context, &name).await;
+    Ok(())
 }

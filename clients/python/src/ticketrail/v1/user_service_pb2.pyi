@@ -229,8 +229,8 @@ class Secret(google.protobuf.message.Message):
     0.4.0.
     """
     namespace: builtins.str
-    """For an access key, the namespace of its requests. Empty means the setting `sqs.namespace` of
-    the node that receives them. Since release 0.4.0.
+    """For an access key, the namespace of its requests. Empty means the user's home, or else the
+    port's setting, such as `sqs.namespace`. Since release 0.4.0.
     """
     scram: builtins.bool
     """It also works with SCRAM on the Kafka port. Every token does that a cluster of release 0.4.0 or

@@ -46,6 +46,18 @@ struct Columns {
     tls: bool,
 }
 
+/// The clients of the nodes that answer.
+pub(in crate::verbs) async fn of_reachable_nodes(context: &Context) -> Vec<Client> {
+    let seen = super::status::ask_members(context).await;
+    let up = seen.iter().filter(|one| one.answer.is_ok());
+    let answers = join_all(up.map(|one| list(context, &one.endpoint))).await;
+    answers
+        .into_iter()
+        .flatten()
+        .flat_map(|it| it.clients)
+        .collect()
+}
+
 pub(super) async fn run(
     context: &Context,
     queue: Option<&str>,

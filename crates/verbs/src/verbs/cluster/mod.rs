@@ -2,7 +2,7 @@
 
 mod can_stop;
 mod caps;
-mod clients;
+pub(super) mod clients;
 mod disconnect;
 mod members;
 mod openness;

@@ -13,7 +13,7 @@ use crate::invocation::secret::{new_secret, wire};
 pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
     let before = context.client.user(&args.name).await;
     let before = before.map_err(Failure::before_change)?;
-    let kind = kind(context, keys(&before).next_back());
+    let kind = kind(context, keys(&before).next_back(), &before.home);
     let request = AddSecretRequest {
         user: args.name,
         secret: Some(new_secret(kind, args.valid_for)),
@@ -29,13 +29,13 @@ pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
     Ok(())
 }
 
-/// The access key to ask for. Only the flag overrides the namespace of the `last` one, so that a rotation moves no program by accident.
-pub(super) fn kind(context: &Context, last: Option<&Secret>) -> Kind {
+/// The access key to ask for. Only the flag overrides the namespace of the `last` one, or the user's `home`, so that no program moves by accident.
+pub(super) fn kind(context: &Context, last: Option<&Secret>, home: &str) -> Kind {
     let own = context.global.namespace.as_str();
     let namespace = match last {
         _ if context.global.given.namespace == By::Flag => own,
         Some(last) => &last.namespace,
-        None if own == "default" => "",
+        None if own == "default" || !home.is_empty() => "",
         None => own,
     };
     let namespace = namespace.to_owned();

@@ -6,7 +6,7 @@ use ticketrail_hints::permission;
 use ticketrail_views::json::user::permission_json;
 
 use super::patterns::{ExistingNames, check_not_expanded, doubts, is_file};
-use super::{anonymous, bindings, named};
+use super::{anonymous, bindings, home, named};
 use crate::args::{By, Global, Permissions, Rights};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
@@ -43,7 +43,8 @@ pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
                 .into_iter()
                 .map(move |grant| format!("{user} may {}{end}", grant.in_words()))
         });
-    let mut object = shown::json(&updated.user.unwrap_or_default());
+    let after = updated.user.unwrap_or_default();
+    let mut object = shown::json(&after);
     object["changed"] = updated.changed.into();
     object["added"] = shown::permissions_json(&new);
     context.done(&lines.collect::<Vec<_>>().join("\n"), &object)?;
@@ -54,6 +55,7 @@ pub(super) async fn allow(context: &Context, args: &Permissions) -> Result {
     {
         context.remark(&text);
     }
+    home::remark_on(context, &[after]).await;
     if before.disabled {
         context.remark(&format!(
             "{user} is disabled: ticketrail user enable {}",
@@ -330,7 +332,11 @@ pub(super) async fn explain(
         "disabled": answer.disabled,
         "permission": nearest.map(permission_json),
     });
-    context.done(&in_same_place(&sentence, &context.global), &object)
+    context.done(&in_same_place(&sentence, &context.global), &object)?;
+    if !right.is_cluster_wide() {
+        home::remark_if_elsewhere(context, name).await;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

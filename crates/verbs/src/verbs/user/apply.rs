@@ -10,8 +10,8 @@ use ticketrail_views::text::read_text;
 use ticketrail_views::text::units::plural;
 
 use super::file::{InFile, UsersFile};
-use super::named;
 use super::patterns::{ExistingNames, doubts};
+use super::{home, named};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::records::{input_name, open_input};
@@ -51,6 +51,9 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
         context.remark(&text);
     }
     let changes = plan(&declared, &users, &me.user.unwrap_or_default().name);
+    let moved = changes.iter().filter(|it| it.changes_home());
+    let moved = Vec::from_iter(moved.map(|it| &*it.wanted.name));
+    home::check_move(context, &moved).await?;
     // Make all changes before printing anything, since a broken output pipe ends the command.
     let (made, result) = match dry_run {
         true => (&changes[..], Ok(())),
@@ -62,6 +65,7 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
     result?;
     shown?;
     remark_on_patterns(context, &changes).await;
+    home::remark_on(context, &declared).await;
     if context.show.is_json() {
         return Ok(());
     }
@@ -200,6 +204,10 @@ impl Change<'_> {
         self.before.is_none() || self.added.len() + self.removed.len() + self.settings().len() > 0
     }
 
+    fn changes_home(&self) -> bool {
+        self.before.is_some_and(|it| it.home != self.wanted.home)
+    }
+
     /// The settings that change, with their new values.
     fn settings(&self) -> Vec<String> {
         let (new, wanted) = (User::default(), self.wanted);
@@ -250,7 +258,7 @@ impl Change<'_> {
             disabled: (wanted.disabled != was_disabled).then_some(wanted.disabled),
             max_connections: Some(wanted.max_connections),
             // A cluster that is being upgraded refuses this field.
-            home: Some(wanted.home).filter(|home| self.before.is_some_and(|it| it.home != *home)),
+            home: self.changes_home().then_some(wanted.home),
             allow: wanted.permissions,
             disallow: Vec::new(),
             replace_permissions: true,

@@ -6,6 +6,7 @@ mod anonymous;
 mod apply;
 mod bindings;
 mod file;
+pub(super) mod home;
 mod patterns;
 mod schedules;
 mod secrets;
@@ -13,11 +14,10 @@ mod secrets;
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use ticketrail_client::proto::{self, SecretUse, UpdateUserRequest};
+use ticketrail_client::proto::{SecretUse, UpdateUserRequest};
 
 use crate::args::{User, UserSettings};
 use crate::failure::{Failure, Result};
-use crate::invocation::rights::matches;
 use crate::invocation::{Context, consent};
 use crate::show::user::ANONYMOUS;
 use crate::show::{self, access, quoted, time_json, user as shown};
@@ -44,10 +44,20 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
             queue,
             group,
         } => allow::explain(context, &name, right, queue, group).await,
-        User::Update { name, settings } => {
+        User::Update {
+            name,
+            settings,
+            force,
+        } => {
             if settings == UserSettings::default() {
                 let text = "nothing to change: give --description, --max-connections or --home; permissions are changed by `ticketrail user allow`";
                 return Err(Failure::Usage(text.to_owned()));
+            }
+            if let Some(new) = settings.home.as_ref().filter(|_| !force) {
+                let before = context.client.user(&name).await;
+                if before.map_err(Failure::before_change)?.home != *new {
+                    home::check_move(context, &[&name]).await?;
+                }
             }
             let request = UpdateUserRequest {
                 description: settings.description,
@@ -141,12 +151,12 @@ async fn show(context: &Context, name: &str) -> Result {
         ));
     }
     access::silent(&activity).inspect(|text| show::remark(text));
+    home::remark_on(context, std::slice::from_ref(&user)).await;
     Ok(())
 }
 
 /// Updates a user. The first of `words` is printed if the user has changed, else the second.
 async fn update(context: &Context, request: UpdateUserRequest, words: [&str; 2]) -> Result {
-    let sets_home = request.home.is_some();
     let updated = context.client.update_user(request).await?;
     let user = updated.user.unwrap_or_default();
     let sentence = format!(
@@ -157,24 +167,8 @@ async fn update(context: &Context, request: UpdateUserRequest, words: [&str; 2])
     let mut object = shown::json(&user);
     object["changed"] = updated.changed.into();
     context.done(&sentence, &object)?;
-    let home = &user.home;
-    let works_there = (user.permissions.iter()).any(|one| matches(&one.namespace, home));
-    if sets_home && !home.is_empty() && !works_there {
-        context.advise(&format!(
-            "it has no permissions in its home yet: {}",
-            allow_command(&user)
-        ));
-    }
+    home::remark_on(context, &[user]).await;
     Ok(())
-}
-
-/// The command that gives a user its first permission.
-fn allow_command(user: &proto::User) -> String {
-    let command = format!("ticketrail user allow {} RIGHT PATTERN", quoted(&user.name));
-    match &*user.home {
-        "" => command,
-        home => format!("{command} --namespace {}", quoted(home)),
-    }
 }
 
 async fn delete(context: &Context, name: &str, yes: bool) -> Result {

@@ -55,7 +55,8 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
         let with = format!(", for certificates with the name `{}`", name(&certificate));
         (Some(Kind::CertificateName(certificate)), with)
     } else if args.access_key {
-        (Some(access_keys::kind(context, None)), String::new())
+        let home = args.settings.home.as_deref().unwrap_or_default();
+        (Some(access_keys::kind(context, None, home)), String::new())
     } else if args.no_secret {
         (None, ", without a secret".to_owned())
     } else {
@@ -88,7 +89,7 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
         }
         hand_over(context, &created.token, file.as_ref(), words, object)?;
     }
-    let command = super::allow_command(&user);
+    let command = super::home::allow_command(&user);
     context.advise(&format!("it has no permissions yet: {command}"));
     Ok(())
 }
