@@ -515,7 +515,9 @@ fn restore_at_random_points(has_streams: bool, wanted: &str) {
             generator.learn(&applied);
             reached.note(&applied);
             reached.note_counts(&state);
-            if generator.random.one_in(15) {
+            // A session that has left in order is soon gone, so chance alone seldom restores one.
+            let leaves = |command: &Command| matches!(command, Command::DetachConsumer(it) if it.in_order && !it.release);
+            if generator.random.one_in(15) || entry.commands.iter().any(leaves) {
                 stored.follow(&mut state);
                 let rows: Vec<_> = stored.0.clone().into_iter().collect();
                 assert_eq!(rows, state.rows(), "seed {seed}, round {round}");

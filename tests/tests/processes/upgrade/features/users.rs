@@ -48,7 +48,7 @@ impl Asking {
             self.expect(4, "redrive", users.update_user(narrow).await);
             let home = with!(UpdateUserRequest {
                 name: user,
-                home: "default"
+                home: "default".to_owned()
             });
             self.expect(5, "home", users.update_user(home).await);
         }
