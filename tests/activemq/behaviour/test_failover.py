@@ -83,10 +83,13 @@ def test_a_consumer_whose_answer_is_lost_opens_unnoticed(cluster, program, failo
 
 
 def test_an_open_transaction_moves_to_the_next_node(cluster, program, failover, relay, queue):
-    producer = failover([relay.port, cluster.leader().openwire_port], TRANSACTED)
+    port = cluster.leader().openwire_port
+    producer = failover([relay.port, port], TRANSACTED)
     producer.send(queue, "a")
     relay.close()
     producer.send(queue, "b")
+    # The client rolls back a commit that it has written to the dead connection.
+    wait_for(lambda: str(producer.connection.getTransport().getRemoteAddress()).endswith(f":{port}"))
     producer.session.commit()
     assert texts(program.drain(queue)) == ["a", "b"]
 
