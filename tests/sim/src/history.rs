@@ -454,7 +454,11 @@ impl History {
             Err(StorageError::Io { .. } | StorageError::Stopped { .. }) => return,
             Err(StorageError::NoSuchEntry { .. }) if is_archived() => return,
             Err(error) => {
-                return self.violation(format!("n{} has no body of {what}: {error}", node.id));
+                let (n, is_offloaded) = (node.id, replica.archiver().is_offloaded());
+                let packed = replica.with_state(packed);
+                return self.violation(format!(
+                    "n{n} has no body of {what} at {body:?}: {error}; offloaded: {is_offloaded}, packed: {packed:?}, in the log: {stored:?}"
+                ));
             }
         };
         if may_have_batches(&payload) {
