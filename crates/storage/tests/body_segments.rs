@@ -76,6 +76,24 @@ fn read_on(log: &Log, from: u64, max_bytes: usize) -> BTreeMap<u64, Bytes> {
     }
 }
 
+/// A node asks this to learn which bodies it must fetch back from an archive.
+#[test]
+fn the_cache_serves_no_body_that_the_disk_has_lost() {
+    let config = LogConfig {
+        cache_bytes: 1 << 20,
+        ..config()
+    };
+    let (log, mut writer, _) = Log::open(Arc::new(SimDisk::new(1)), config).unwrap();
+    append(&log, &mut writer, 1..=100);
+    purge(&log, &mut writer, 78, 1);
+    store(&log, [40]).unwrap();
+    log.recycle(|first, _| first == 1).unwrap();
+    assert_eq!(log.read_body(1).unwrap(), body(1));
+    assert_eq!(log.read_body(40).unwrap(), thinned(40));
+    assert!(log.read_body(41).is_err());
+    assert_eq!(log.cached_body(79), Some(body(79)));
+}
+
 #[test]
 fn bodies_outlive_their_log_segments_and_a_restart() {
     let disk = SimDisk::new(1);

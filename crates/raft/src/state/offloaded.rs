@@ -26,7 +26,7 @@ pub(crate) struct Offloaded {
     pub(crate) was_marked: AtomicBool,
     /// The archive that this node could read at its last check; 0 for none.
     pub(crate) readable: AtomicU64,
-    /// Held while files with bodies are replaced, or dropped for the archive, and while missing bodies are looked for.
+    /// Held while files with bodies are replaced, or dropped for the archive. A search for missing bodies waits for it first.
     pub(crate) files: Arc<tokio::sync::Mutex<()>>,
 }
 

@@ -52,15 +52,20 @@ impl Cache {
 
     /// Forgets the oldest entries beyond the budget, but never one whose append is not durable yet.
     pub(crate) fn evict(&mut self, durable_append: u64) {
-        while self.bytes > self.bytes_max
-            && self
-                .records
-                .front()
-                .is_some_and(|first| first.append <= durable_append)
-        {
-            if let Some(first) = self.records.pop_front() {
-                self.bytes -= cost(&first.record);
-            }
+        let bytes_max = self.bytes_max;
+        self.evict_while(|first, bytes| bytes > bytes_max && first.append <= durable_append);
+    }
+
+    /// Forgets the entries before the index `end`.
+    pub(crate) fn evict_before(&mut self, end: u64) {
+        self.evict_while(|first, _| first.record.index < end);
+    }
+
+    /// `is_due` gets the oldest entry and the cache's size.
+    fn evict_while(&mut self, is_due: impl Fn(&Cached, usize) -> bool) {
+        while let Some(first) = self.records.front().filter(|it| is_due(it, self.bytes)) {
+            self.bytes -= cost(&first.record);
+            self.records.pop_front();
         }
         // Shrink the buffer after a burst, so that it does not keep a large allocation forever.
         if self.records.capacity() > 1024 && self.records.len() < self.records.capacity() / 8 {

@@ -174,14 +174,23 @@ impl Shared {
 
     pub(crate) fn recycle(
         &self,
-        is_live: impl FnMut(u64, u64) -> bool,
+        mut is_live: impl FnMut(u64, u64) -> bool,
     ) -> Result<usize, StorageError> {
         let mut state = self.lock();
         if let Some(reason) = state.failed() {
             return Err(StorageError::Stopped { reason });
         }
         let durable_purged = state.durable_purged.map(|purged| purged.index);
-        let freed = state.table.take_dead(durable_purged, is_live);
+        let mut freed_end = 0;
+        let freed = state.table.take_dead(durable_purged, |first, last| {
+            let is_live = is_live(first, last);
+            if !is_live {
+                freed_end = freed_end.max(last + 1);
+            }
+            is_live
+        });
+        // Or a read would find a body that is gone at the next eviction or start.
+        state.cache.evict_before(freed_end);
         drop(state);
         let count = freed.len();
         if count > 0
