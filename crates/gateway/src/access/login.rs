@@ -8,6 +8,7 @@ use ticketrail_broker::{Broker, Caller, Credentials, Signature, Source, is_same_
 use ticketrail_core::NodeId;
 use ticketrail_proto::error::Problem;
 use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
 use tokio::time::{Instant, sleep};
 
 use super::authorization::Authorization;
@@ -145,15 +146,22 @@ impl Login {
         Ok(caller)
     }
 
+    /// Waits for a login with a secret. The second value resolves at the next login.
+    async fn logged_in(&self) -> (Caller, Notified<'_>) {
+        loop {
+            let replaced = self.replaced.notified();
+            match self.last_caller().filter(|caller| caller.key().is_some()) {
+                Some(caller) => return (caller, replaced),
+                None => replaced.await,
+            }
+        }
+    }
+
     /// Resolves when the last login has got another home. Its connection must then end, so that all connections of a client work in
     /// the same namespace.
     pub async fn home_changed(&self) {
         loop {
-            let replaced = self.replaced.notified();
-            let Some(caller) = self.last_caller().filter(|caller| caller.key().is_some()) else {
-                replaced.await;
-                continue;
-            };
+            let (caller, replaced) = self.logged_in().await;
             tokio::select! {
                 biased;
                 () = caller.home_changed() => return,
@@ -166,11 +174,7 @@ impl Login {
     /// the client for another login.
     pub(crate) async fn revoked(&self) {
         loop {
-            let replaced = self.replaced.notified();
-            let Some(caller) = self.last_caller().filter(|caller| caller.key().is_some()) else {
-                replaced.await;
-                continue;
-            };
+            let (caller, replaced) = self.logged_in().await;
             let is_over = async {
                 loop {
                     caller.secret_revoked().await;

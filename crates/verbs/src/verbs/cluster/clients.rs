@@ -6,9 +6,11 @@ use futures::future::join_all;
 use ticketrail_client::proto::{Client, ClientConsumer, ClientDestination, ListClientsResponse};
 use ticketrail_client::{Error, Reason};
 use ticketrail_views::json;
+use ticketrail_views::overview::Answers;
 use ticketrail_views::text::units::{count_of, show_count};
 use tokio::time::timeout;
 
+use super::status::ask_members;
 use crate::failure::{Result, for_people};
 use crate::invocation::Context;
 use crate::show::consumer::is_other_protocol;
@@ -48,14 +50,14 @@ struct Columns {
 
 /// The clients of the nodes that answer.
 pub(in crate::verbs) async fn of_reachable_nodes(context: &Context) -> Vec<Client> {
-    let seen = super::status::ask_members(context).await;
+    let answers = ask_nodes(context, &ask_members(context).await).await;
+    let answers = answers.into_iter().flatten();
+    answers.flat_map(|it| it.clients).collect()
+}
+
+async fn ask_nodes(context: &Context, seen: &Answers) -> Vec<Result<ListClientsResponse, Error>> {
     let up = seen.iter().filter(|one| one.answer.is_ok());
-    let answers = join_all(up.map(|one| list(context, &one.endpoint))).await;
-    answers
-        .into_iter()
-        .flatten()
-        .flat_map(|it| it.clients)
-        .collect()
+    join_all(up.map(|one| list(context, &one.endpoint))).await
 }
 
 pub(super) async fn run(
@@ -63,10 +65,8 @@ pub(super) async fn run(
     queue: Option<&str>,
     publishes_to: Option<&str>,
 ) -> Result {
-    let seen = super::status::ask_members(context).await;
-    let up = seen.iter().filter(|one| one.answer.is_ok());
-    let asked = up.map(|one| list(context, &one.endpoint));
-    let answers = join_all(asked).await;
+    let seen = ask_members(context).await;
+    let answers = ask_nodes(context, &seen).await;
     if let (true, Some(error)) = (answers.is_empty(), seen.first_error()) {
         return Err(error.clone().into());
     }
