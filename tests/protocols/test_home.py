@@ -92,6 +92,7 @@ def test_the_command_line_uses_the_home_unless_a_namespace_is_named(site, home):
     site.cluster.cli("queue", "create", user.user, "--namespace=default", env=env)
     assert queues(site, home) == ["here"]
     assert f'home = "{home}"' in site.cli("user", "export")
+    assert home in next(row for row in site.cli("user", "list").splitlines() if user.user in row)
     mistyped = site.cluster.cli("user", "update", user.user, "--home", f"{home}x", env=site.env, check=False)
     assert mistyped.returncode != 0 and f"`{home}x` not found" in mistyped.stderr
 

@@ -154,11 +154,12 @@ pub(crate) fn list(users: &[User], clock: Clock) -> String {
                 (own, true) => format!("{own}, and by rules"),
             },
             or_dash(secrets_in_short(user, clock)),
+            name(&user.home),
             if user.disabled { "disabled" } else { "" }.to_owned(),
             name(&user.description),
         ]
     });
-    let titles = ["NAME", "RIGHTS", "SECRETS", "STATE", "DESCRIPTION"];
+    let titles = ["NAME", "RIGHTS", "SECRETS", "HOME", "STATE", "DESCRIPTION"];
     table_of(&titles, &rows.collect::<Vec<_>>(), &titles[3..])
 }
 
