@@ -85,6 +85,22 @@ type ClusterServiceClient interface {
 	//
 	// Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
 	VerifyArchive(ctx context.Context, in *VerifyArchiveRequest, opts ...grpc.CallOption) (*VerifyArchiveResponse, error)
+	// Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
+	// A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+	//
+	// Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
+	// until all nodes run release 0.5.0.
+	CreateShard(ctx context.Context, in *CreateShardRequest, opts ...grpc.CallOption) (*CreateShardResponse, error)
+	// Removes a shard that owns no namespace. Its nodes then stop.
+	//
+	// Errors: INVALID_FIELD.
+	RemoveShard(ctx context.Context, in *RemoveShardRequest, opts ...grpc.CallOption) (*RemoveShardResponse, error)
+	// Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+	ListShards(ctx context.Context, in *ListShardsRequest, opts ...grpc.CallOption) (*ListShardsResponse, error)
+	// Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
+	//
+	// Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+	PlaceNamespace(ctx context.Context, in *PlaceNamespaceRequest, opts ...grpc.CallOption) (*PlaceNamespaceResponse, error)
 }
 
 type clusterServiceClient struct {
@@ -276,6 +292,42 @@ func (c *clusterServiceClient) VerifyArchive(ctx context.Context, in *VerifyArch
 	return out, nil
 }
 
+func (c *clusterServiceClient) CreateShard(ctx context.Context, in *CreateShardRequest, opts ...grpc.CallOption) (*CreateShardResponse, error) {
+	out := new(CreateShardResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/CreateShard", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) RemoveShard(ctx context.Context, in *RemoveShardRequest, opts ...grpc.CallOption) (*RemoveShardResponse, error) {
+	out := new(RemoveShardResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/RemoveShard", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) ListShards(ctx context.Context, in *ListShardsRequest, opts ...grpc.CallOption) (*ListShardsResponse, error) {
+	out := new(ListShardsResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/ListShards", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) PlaceNamespace(ctx context.Context, in *PlaceNamespaceRequest, opts ...grpc.CallOption) (*PlaceNamespaceResponse, error) {
+	out := new(PlaceNamespaceResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/PlaceNamespace", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ClusterServiceServer is the server API for ClusterService service.
 // All implementations must embed UnimplementedClusterServiceServer
 // for forward compatibility
@@ -348,6 +400,22 @@ type ClusterServiceServer interface {
 	//
 	// Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
 	VerifyArchive(context.Context, *VerifyArchiveRequest) (*VerifyArchiveResponse, error)
+	// Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
+	// A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+	//
+	// Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
+	// until all nodes run release 0.5.0.
+	CreateShard(context.Context, *CreateShardRequest) (*CreateShardResponse, error)
+	// Removes a shard that owns no namespace. Its nodes then stop.
+	//
+	// Errors: INVALID_FIELD.
+	RemoveShard(context.Context, *RemoveShardRequest) (*RemoveShardResponse, error)
+	// Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+	ListShards(context.Context, *ListShardsRequest) (*ListShardsResponse, error)
+	// Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
+	//
+	// Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+	PlaceNamespace(context.Context, *PlaceNamespaceRequest) (*PlaceNamespaceResponse, error)
 	mustEmbedUnimplementedClusterServiceServer()
 }
 
@@ -399,6 +467,18 @@ func (UnimplementedClusterServiceServer) DisableArchive(context.Context, *Disabl
 }
 func (UnimplementedClusterServiceServer) VerifyArchive(context.Context, *VerifyArchiveRequest) (*VerifyArchiveResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method VerifyArchive not implemented")
+}
+func (UnimplementedClusterServiceServer) CreateShard(context.Context, *CreateShardRequest) (*CreateShardResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method CreateShard not implemented")
+}
+func (UnimplementedClusterServiceServer) RemoveShard(context.Context, *RemoveShardRequest) (*RemoveShardResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method RemoveShard not implemented")
+}
+func (UnimplementedClusterServiceServer) ListShards(context.Context, *ListShardsRequest) (*ListShardsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListShards not implemented")
+}
+func (UnimplementedClusterServiceServer) PlaceNamespace(context.Context, *PlaceNamespaceRequest) (*PlaceNamespaceResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method PlaceNamespace not implemented")
 }
 func (UnimplementedClusterServiceServer) mustEmbedUnimplementedClusterServiceServer() {}
 
@@ -689,6 +769,78 @@ func _ClusterService_VerifyArchive_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ClusterService_CreateShard_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateShardRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).CreateShard(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/CreateShard",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).CreateShard(ctx, req.(*CreateShardRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_RemoveShard_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RemoveShardRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).RemoveShard(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/RemoveShard",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).RemoveShard(ctx, req.(*RemoveShardRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_ListShards_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListShardsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).ListShards(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/ListShards",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).ListShards(ctx, req.(*ListShardsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_PlaceNamespace_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PlaceNamespaceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).PlaceNamespace(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/PlaceNamespace",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).PlaceNamespace(ctx, req.(*PlaceNamespaceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 var _ClusterService_serviceDesc = grpc.ServiceDesc{
 	ServiceName: "ticketrail.v1.ClusterService",
 	HandlerType: (*ClusterServiceServer)(nil),
@@ -744,6 +896,22 @@ var _ClusterService_serviceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "VerifyArchive",
 			Handler:    _ClusterService_VerifyArchive_Handler,
+		},
+		{
+			MethodName: "CreateShard",
+			Handler:    _ClusterService_CreateShard_Handler,
+		},
+		{
+			MethodName: "RemoveShard",
+			Handler:    _ClusterService_RemoveShard_Handler,
+		},
+		{
+			MethodName: "ListShards",
+			Handler:    _ClusterService_ListShards_Handler,
+		},
+		{
+			MethodName: "PlaceNamespace",
+			Handler:    _ClusterService_PlaceNamespace_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

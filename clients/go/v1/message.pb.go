@@ -835,6 +835,7 @@ func (x *Route) GetRoutingKey() string {
 
 // The position in the replicated log at which a change was committed. Positions grow in commit order. A read that was answered at
 // or after a position sees the change at that position. If nothing was changed, as in a read, only `index` is meaningful.
+// In a cluster with shards, only the positions of one namespace can be compared.
 type CommitPosition struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

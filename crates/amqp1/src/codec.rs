@@ -54,6 +54,9 @@ pub trait Dialect: Send {
     /// As [`Codec::load`], without the bytes of the endpoint.
     fn load(&self) -> Load;
 
+    /// As [`Codec::stay_here`].
+    fn stay_here(&mut self);
+
     /// As [`Codec::finish`].
     fn finish(&mut self);
 }
@@ -224,6 +227,10 @@ impl Codec for Amqp1 {
             cx.waker().wake_by_ref();
         }
         self.endpoint.flush(out);
+    }
+
+    fn stay_here(&mut self) {
+        self.other.iter_mut().for_each(|it| it.stay_here());
     }
 
     fn finish(&mut self) {

@@ -17,6 +17,7 @@
 //! | `bodies` | the bytes of messages, from memory, from the disk or from the archive |
 //! | `hub` | applied entries meet the calls, sessions, long polls and waiting lines that wait for them |
 //! | `log` | the way of a command to the replicated log and back |
+//! | `shards` | the other shards, and this one's copy of the catalog |
 //! | `access` | logins, and the rights of whoever calls ([`Caller`]) |
 //! | `consuming` | deliveries and settlements |
 //! | `cluster` | members, health, upgrades |
@@ -77,6 +78,7 @@ mod partitions;
 mod publishing;
 mod runtime;
 mod schedules;
+mod shards;
 mod start;
 mod statuses;
 mod streams;
@@ -97,6 +99,7 @@ pub use bodies::ARCHIVE_KEY;
 pub use broker::backup::Export;
 pub use broker::consuming::Received;
 pub use broker::figures::BrokerFigures;
+pub use broker::placement::Subject;
 pub use broker::popper::Popper;
 pub use broker::state::Committed;
 pub use broker::{AuthorizedBroker, Broker};

@@ -120,7 +120,7 @@ pub use data::view::{
 };
 pub use data::{
     archive, digest, event, exchange, failure, filter, group_name, id, job, labels, limits,
-    outcome, row, settings, trace, version, view,
+    outcome, row, settings, shard, trace, version, view,
 };
 pub use filters::json_values;
 pub use messages::live_counts::Surveyor;

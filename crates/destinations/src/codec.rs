@@ -74,6 +74,9 @@ pub trait Codec: Send {
     /// Does the work that it has not passed on as requests, before each write. Without `has_room`, it prepares no deliveries.
     fn poll(&mut self, _has_room: bool, _: &mut BytesMut, _: &mut Context<'_>) {}
 
+    /// Lets it go on after [`Load::awaits_route`]: this shard has the namespace.
+    fn stay_here(&mut self) {}
+
     /// Begins to end that work, since the connection ends.
     fn finish(&mut self) {}
 }
@@ -91,6 +94,10 @@ pub struct Load {
     pub is_busy: bool,
     /// Whether it has accepted a login by itself.
     pub is_logged_in: bool,
+    /// Whether it holds back the answer to such a login, since another shard may have to serve the connection.
+    pub awaits_route: bool,
+    /// Whether it has answered a request by itself, which another shard would run again.
+    pub has_served: bool,
 }
 
 /// A delivery as the broker makes it.

@@ -1,6 +1,7 @@
 //! Cluster operations that the gateway delegates to the server crate, which owns the connections to the other nodes.
 
 use std::collections::BTreeMap;
+use std::io;
 
 use futures::future::BoxFuture;
 use http::Uri;
@@ -12,9 +13,13 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::peer::{ConnectionQuery, ConnectionReport};
 use ticketrail_proto::v1;
 pub use ticketrail_raft::PeerAddress;
+use ticketrail_tls::Stream;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 use crate::limits;
+use crate::runtime::Cancellable;
 use crate::tls::Protection;
 
 /// The server's side of the gateway. Protocols cannot reach it: the gateway calls it after it has checked the caller's rights.
@@ -64,6 +69,22 @@ pub trait ClusterControl: Send + Sync {
 
     /// Records that a backup has been sent completely.
     fn backup_sent(&self);
+
+    /// Connects to the peer address of a node of another shard, which gives the connection to [`crate::Gateway::accept_tunnel`].
+    fn dial_tunnel<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Tunnel>>>;
+}
+
+/// A connection through which a client is relayed.
+pub trait Tunnel: AsyncRead + AsyncWrite + Send + Unpin {
+    /// Whether it has TLS, or is on loopback.
+    fn is_private(&self) -> bool;
+}
+
+impl Tunnel for Cancellable<Stream<TcpStream>> {
+    fn is_private(&self) -> bool {
+        let (stream, to) = (self.get_ref(), self.get_ref().get_ref().peer_addr());
+        stream.is_encrypted() || to.is_ok_and(|it| it.ip().to_canonical().is_loopback())
+    }
 }
 
 /// What a node says of its port for one protocol.
@@ -154,7 +175,8 @@ pub fn is_address(text: &str) -> bool {
         .is_some_and(|all| all.as_str() == text && !text.contains('@') && all.port_u16().is_some())
 }
 
-fn check_address(field: &str, address: &str) -> Result<(), Problem> {
+/// Checks that a field is `host:port`.
+pub fn check_address(field: &str, address: &str) -> Result<(), Problem> {
     if is_address(address) && address.len() <= limits::ADDRESS_BYTES_MAX {
         return Ok(());
     }

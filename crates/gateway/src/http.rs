@@ -1,7 +1,7 @@
 //! The node's one server of HTTP/1.1, for every port that speaks it.
 
 use std::convert::Infallible;
-use std::future::poll_fn;
+use std::future::{poll_fn, ready};
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
@@ -10,24 +10,27 @@ use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use http_body_util::combinators::UnsyncBoxBody;
-use http_body_util::{BodyExt, Full};
+use http_body_util::{BodyExt, BodyStream, Full, StreamBody};
 use hyper::body::Body as _;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use ticketrail_broker::{Admission, Budget, Share, WhenWoken};
+use ticketrail_core::shard::ShardId;
 use ticketrail_proto::error::Problem;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::io::InspectWriter;
 
+pub use http_body_util::Full as WholeBody;
 pub use hyper::body::Incoming as RequestBody;
 
 use crate::connection::stalled;
-use crate::gateway::Stopping;
+use crate::gateway::{Gateway, Stopping};
 use crate::limits::{
-    HTTP_BODY_BYTES_FREE, HTTP_BODY_BYTES_SKIPPED_MAX, HTTP_BODY_WAIT_MAX, HTTP_QUIET_MAX,
+    CALL_TIME_MAX, HTTP_BODY_BYTES_FREE, HTTP_BODY_BYTES_SKIPPED_MAX, HTTP_BODY_WAIT_MAX,
+    HTTP_QUIET_MAX, RETRY_AFTER,
 };
 use crate::listen::{Accepted, Connection, Incoming, Opening, SlowReaders};
 use crate::runtime::Stall;
@@ -69,6 +72,39 @@ pub fn response(status: http::StatusCode, body: impl Into<Bytes>) -> Response {
     let mut response = Response::new(Full::new(body.into()).boxed_unsync());
     *response.status_mut() = status;
     response
+}
+
+/// Lets another shard answer a request: see [`Gateway::locate`].
+///
+/// # Errors
+/// Those of [`Gateway::relay_request`].
+pub async fn relay<B>(
+    gateway: &Gateway,
+    connection: &Connection,
+    shard: ShardId,
+    head: &http::request::Parts,
+    body: B,
+) -> Result<Response, Problem>
+where
+    B: hyper::body::Body<Data = Bytes> + Send + 'static,
+    B::Error: std::error::Error + Send + Sync,
+{
+    let request = http::Request::from_parts(head.clone(), body.map_err(Into::into).boxed_unsync());
+    let answer = timeout(
+        CALL_TIME_MAX,
+        gateway.relay_request(connection, shard, request),
+    )
+    .await;
+    let answer = answer.unwrap_or_else(|_| Err(Problem::outcome_unknown(RETRY_AFTER)));
+    if !answer
+        .as_ref()
+        .is_ok_and(|it| !it.status().is_server_error())
+    {
+        gateway.leave_tunnel(connection, shard);
+    }
+    // An answer that breaks off is shorter than its `content-length`, which ends the client's connection.
+    let frames = |body| BodyStream::new(body).filter_map(|frame| ready(frame.ok().map(Ok)));
+    Ok(answer?.map(|body| StreamBody::new(frames(body)).boxed_unsync()))
 }
 
 /// Whether a web page has made a browser send this request. Any site can do that, also to a cluster on its visitor's own machine.

@@ -26,7 +26,7 @@
 //! | `listen` | accepting connections, and their limits |
 //! | `connection` | reading and writing within the node's memory, and the orderly close |
 //! | `cluster` | what the gateway needs of the server |
-//! | `gateway` | [`Gateway`]: the gate, health, the phases of a stop, calls about the cluster |
+//! | `gateway` | [`Gateway`]: the gate, health, the phases of a stop, calls about the cluster, relaying to other shards |
 //! | `sessions` | exclusive queues and other sessions that end with their connection |
 //! | `http` | the server of HTTP/1.1 |
 //! | `protocol` | [`Protocol`], and serving its ports |
@@ -52,7 +52,7 @@ pub mod tls;
 
 pub use gateway::{
     Admitted, Call, Gateway, GatewayParts, LiveNode, LiveNodes, MemberHealth, QuorumLoss,
-    Readiness, Route, Stopping, Streams, WorkerReports,
+    Readiness, Route, Served, Stopping, Streams, WorkerReports,
 };
 pub use protocol::{Port, Protocol, Serving};
 pub use shared_port::SharedPort;

@@ -95,6 +95,17 @@ pub const LAST_FRAMES_MAX: Duration = Duration::from_secs(10);
 /// How long a client waits before it retries after this node stopped.
 pub const RETRY_AFTER: Duration = Duration::from_millis(100);
 
+/// The most that a client may send before its first use of a namespace, if it is to be relayed to another shard.
+pub(crate) const REPLAY_BYTES_MAX: usize = 2 << 20;
+/// That much of it is kept even while the node's input buffers are full.
+pub(crate) const REPLAY_BYTES_FREE: usize = 16 << 10;
+/// How long one node of another shard may take to accept a tunnel.
+pub(crate) const TUNNEL_WAIT_MAX: Duration = Duration::from_secs(2);
+/// The interval of pings in a tunnel for gRPC, and the time for their answer. The relay answers the client's own pings.
+pub(crate) const TUNNEL_PING_EVERY: Duration = Duration::from_secs(3);
+/// What a relay buffers of one answer of gRPC, and of all answers to one connection.
+pub(crate) const TUNNEL_WINDOWS_BYTES: (u32, u32) = (256 << 10, 16 << 20);
+
 /// Maximum clients reported in one answer.
 pub(crate) const CLIENTS_TOLD_MAX: usize = 2_000;
 /// The consumers of each client that are always reported.

@@ -1,14 +1,18 @@
 //! What a protocol implements, and how the ports of all protocols are served and stopped.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt};
 use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::cluster::PortAddress;
+use crate::gateway::relay::TunnelPorts;
 use crate::gateway::{Gateway, quorum_lost_for};
 use crate::limits;
 use crate::listen::{Acceptor, AdminSocket, Incoming, Opening, Proxies};
@@ -72,6 +76,10 @@ impl Serving {
     ) -> Self {
         let (mut tasks, watched) = (JoinSet::new(), Arc::clone(&gateway));
         tasks.spawn(async move { watched.watch_health().await });
+        let mut tunnels = TunnelPorts {
+            acceptor: Arc::clone(acceptor),
+            ports: BTreeMap::new(),
+        };
         for Port {
             protocol,
             listener,
@@ -79,7 +87,17 @@ impl Serving {
             ..
         } in ports
         {
-            let mut incoming = acceptor.accept(listener, protocol.opening(), proxies);
+            let (opening, node) = (protocol.opening(), Arc::clone(&gateway));
+            let direct = acceptor
+                .accept(listener, opening, proxies)
+                .inspect(move |accepted| {
+                    let is_recorded = &accepted.connection().relaying.is_recorded;
+                    is_recorded.store(node.has_shards(), Ordering::Relaxed);
+                });
+            let (port, mut relayed) = mpsc::channel(1);
+            tunnels.ports.insert(opening.protocol, (opening, port));
+            let relayed = stream::poll_fn(move |cx| relayed.poll_recv(cx));
+            let mut incoming = stream::select(direct, relayed).boxed();
             if let Some(socket) = admin_socket.take_if(|_| protocol.serves_admin_socket()) {
                 incoming = stream::select(incoming, socket.accept(acceptor)).boxed();
             }
@@ -87,6 +105,8 @@ impl Serving {
             let incoming = incoming.take_until(async move { stopping.drains().await });
             tasks.spawn(protocol.serve(Arc::clone(&gateway), incoming.boxed()));
         }
+        // A gateway is served once.
+        let _ = gateway.tunnel_ports.set(tunnels);
         Self { gateway, tasks }
     }
 

@@ -16,7 +16,7 @@ mod transactional;
 mod users;
 
 pub use access::RequiredRight;
-pub use problem::{Problem, reason_of, retry_after_of};
+pub use problem::{Problem, reason_of, retry_after_of, without_nodes};
 pub use problems::Problems;
 pub use rejection::public_field;
 pub use streams::GROUPS_NAMED_MAX;

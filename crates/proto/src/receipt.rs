@@ -114,6 +114,12 @@ impl Receipt {
         out.put_u64(key.sign(&body));
     }
 
+    /// The queue that these bytes name, without checking them.
+    #[must_use]
+    pub fn queue_in(receipt: &[u8]) -> Option<QueueId> {
+        Some(Self::of(receipt.first_chunk()?).queue)
+    }
+
     /// The receipt's bytes.
     #[must_use]
     pub fn encode(&self, cluster_id: u128) -> Bytes {

@@ -34,6 +34,7 @@ mod row_requests;
 mod row_statuses;
 mod schedule;
 mod settings;
+mod shards;
 mod tls;
 mod transactional;
 mod users;

@@ -22,6 +22,7 @@ class Site:
         self.folder, self.ca = folder, folder / "ticketrail-ca.pem"
         tls = f"[tls]\ncertificate = '{folder}/ticketrail-1.pem'\nca = '{self.ca}'\n"
         tls += f"plain_loopback = {str(plain_loopback).lower()}\n"
+        self.tls_settings = tls
         self.cluster = Cluster(folder, 1, f"{config}\n{tls}", **ports)
         (self.node,) = self.cluster.nodes
         self.cluster.cli("certificate", "create", "--nodes", self.node.host, *(f"--names={name}" for name in names))

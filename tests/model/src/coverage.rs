@@ -80,7 +80,7 @@ names! {
     UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
     UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions, ChangePolicies,
     RemoveRecords, NoteCompaction, InitTransactional, AddToTransaction, AddPositions, EndTransaction, AbortTransaction,
-    ReplaceBindings, ChangeArchive, PageIndex
+    ReplaceBindings, ChangeArchive, PageIndex, ChangeCatalog
 }
 
 names! {
@@ -155,7 +155,7 @@ names! {
 }
 
 /// Rare ways through the model.
-const PLACES: [&str; 87] = [
+const PLACES: [&str; 88] = [
     "labels gone with what had them",
     "a delivery that its rate allows again",
     "a job that waits for a full queue",
@@ -238,6 +238,7 @@ const PLACES: [&str; 87] = [
     "the TLS policy that it had",
     "a pack that was replaced",
     "an archive that is off again",
+    "a namespace that its shard has deleted",
     "time has come",
     "unused queue deleted",
     "unused queue in which something is still to come",

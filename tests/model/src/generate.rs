@@ -23,6 +23,7 @@ mod redis;
 pub(crate) mod run_options;
 mod schedules;
 mod service_bus;
+mod shards;
 mod sqs;
 mod statuses;
 mod streams;
@@ -188,6 +189,8 @@ pub struct Generator {
     tls_dice: Dice,
     /// And the archive.
     archive_dice: Dice,
+    /// And the shards.
+    shard_dice: Dice,
     /// So have users, in the episodes that have any.
     user_dice: Option<Dice>,
 }
@@ -256,6 +259,7 @@ impl Generator {
             bootstrapped: false,
             label_dice: Dice::new(!seed),
             message_dice: Dice::new(seed.rotate_left(32) ^ 1 << 63),
+            shard_dice: Dice::new(seed.rotate_left(23) ^ 1 << 55),
             archive_dice: Dice::new(seed.rotate_left(21) ^ 1 << 57),
             tls_dice: Dice::new(seed.rotate_left(16) ^ 1 << 62),
             user_dice: (seed % USERS_EVERY == 1).then(|| Dice::new(seed.rotate_left(8) ^ 1 << 61)),
@@ -339,6 +343,7 @@ impl Generator {
         self.add_statuses(model, &mut commands);
         commands.extend(self.tls_policy(model));
         commands.extend(self.archive(model));
+        commands.extend(self.shards(model));
         commands.extend(self.policies(model));
         self.add_kafka(model, &mut commands);
         let acts = Vec::new();

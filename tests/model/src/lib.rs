@@ -13,6 +13,7 @@
 //! on schedules and progress notes, on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
 //! The caps on queues, labels, policies, consumer names, members, positions, the producers of partitions, transactional ids and the bytes of their
 //! transactions are out of its reach, too. A change of policies reaches all queues in one step, and their patterns are matched by the core.
+//! It is always the shard `main`: the core's own tests copy the catalog.
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
@@ -72,6 +73,7 @@ mod schedules;
 mod session_modes;
 mod settings;
 mod settle;
+mod shards;
 mod shares;
 mod short_entries;
 mod single_active;
@@ -262,6 +264,7 @@ impl Model {
             Command::AdmitNode(c) => self.admit_node(c),
             Command::RetireNode(c) => self.retire_node(c),
             Command::SetTlsPolicy(c) => Ok(self.set_tls_policy(c)),
+            Command::ChangeCatalog(c) => self.change_catalog(c),
             Command::ChangeArchive(c) => self.change_archive(position.index, c),
             // Only the core can make a page's checksum, and its test `pages_change_no_answer` covers those.
             Command::PageIndex(_) => Err(normal::invalid("page")),

@@ -102,12 +102,16 @@ impl Model {
         if self.need_namespace(&c.namespace).is_ok() {
             return Ok(Outcome::Done);
         }
+        if self.catalog.placed.contains_key(&c.namespace) {
+            return Err(invalid("placement"));
+        }
         if self.namespaces.len() >= limits::NAMESPACES_MAX {
             let limit = limits::NAMESPACES_MAX as u64;
             let what = "namespaces";
             return Err(Rejection::TooMany { what, limit });
         }
         self.namespaces.push(c.namespace.clone());
+        self.catalog.changes();
         if self.serves_programs() {
             self.namespaces_made
                 .insert(c.namespace.clone(), self.wall_now);
@@ -143,6 +147,7 @@ impl Model {
         }
         self.jobs.retain(|_, job| job.namespace != c.namespace);
         self.namespaces.retain(|n| *n != c.namespace);
+        self.catalog.changes();
         self.namespaces_made.remove(&c.namespace);
         self.quotas.remove(&c.namespace);
         self.policies.remove(&c.namespace);

@@ -88,6 +88,7 @@ pub struct Model {
     /// The commands that changed the TLS policy, oldest first.
     pub(super) tls_changes: Vec<SetTlsPolicy>,
     pub(super) archive: super::archive::Archive,
+    pub(super) catalog: super::shards::Catalog,
     pub(super) users: Users,
     /// The audit log, oldest first.
     pub(super) audit: Vec<AuditRow>,

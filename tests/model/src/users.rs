@@ -81,7 +81,7 @@ impl Model {
         let secret = c.secret.as_ref().map(|new| self.secret(&c.name, new));
         let secrets = secret.transpose()?.into_iter().collect();
         let home = match self.version >= 5 && !c.home.is_empty() {
-            true => self.need_namespace(&c.home).map(|()| c.home.clone())?,
+            true => self.need_home(&c.home).map(|()| c.home.clone())?,
             false => String::new(),
         };
         if self.users.len() > limits::USERS_MAX {
@@ -102,6 +102,7 @@ impl Model {
             created_at: self.wall_now,
         };
         self.users.insert(c.name.clone(), user.clone());
+        self.catalog.changes();
         Ok(answer(user, true))
     }
 
@@ -124,7 +125,7 @@ impl Model {
                 if user.name == ANONYMOUS {
                     return Err(invalid("home"));
                 }
-                self.need_namespace(&home)?;
+                self.need_home(&home)?;
             }
             user.home = home;
         }
@@ -202,6 +203,13 @@ impl Model {
         id != UserId::ANONYMOUS && self.users.values().any(|user| user.id == id)
     }
 
+    fn need_home(&self, name: &str) -> Result<(), Rejection> {
+        match self.catalog.placed.contains_key(name) {
+            true => Ok(()),
+            false => self.need_namespace(name),
+        }
+    }
+
     fn need_user(&self, name: &str) -> Result<UserRow, Rejection> {
         let user = name.to_owned();
         let found = self.users.get(name).cloned();
@@ -243,6 +251,9 @@ impl Model {
         };
         if self.users.values().any(lasts) && !users.values().any(lasts) {
             return Err(Rejection::LastAdmin);
+        }
+        if self.users != users {
+            self.catalog.changes();
         }
         self.users = users;
         Ok(())

@@ -350,6 +350,7 @@ impl SimNode {
             cluster_id: CLUSTER,
             voters: options.nodes as usize,
             first_admin: None,
+            shard: None,
             signing_key: None,
             oidc: None,
             admission: AdmissionConfig {

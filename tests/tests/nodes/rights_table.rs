@@ -201,10 +201,11 @@ async fn each_call_needs_the_rights_of_its_line() {
     assert!(wrong.is_empty(), "\n{}\n", wrong.join("\n"));
 }
 
-/// The cluster has one node, no bucket and no open transaction, and its job has nothing to do.
+/// The cluster has one node, one shard, no bucket and no open transaction, and its job has nothing to do.
 fn may_fail(call: &str) -> bool {
     call.ends_with("_node")
         || call.ends_with("_job")
+        || call.ends_with("_shard")
         || ["enable_archive", "verify_archive"].contains(&call)
         || ["transfer_leadership", "abort_transaction"].contains(&call)
 }

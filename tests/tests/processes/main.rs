@@ -73,6 +73,7 @@ mod released_programs;
 mod schedulers;
 mod search;
 mod settings;
+mod shards;
 mod standard_error;
 mod streams;
 mod systemd;

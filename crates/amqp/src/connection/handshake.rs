@@ -11,7 +11,7 @@ use ticketrail_broker::CallKind;
 use ticketrail_gateway::limits::{GOODBYE_WAIT_MAX, PROGRAM_CHARS_MAX};
 use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_gateway::tls::Protection;
-use ticketrail_gateway::{Call, Gateway, Route};
+use ticketrail_gateway::{Call, Gateway, Route, Served};
 use ticketrail_proto::peer::OpenConnection;
 use tokio::time::timeout;
 
@@ -86,6 +86,16 @@ pub(super) async fn open(socket: &mut Socket, gateway: &Arc<Gateway>) -> Result<
     let Method::ConnectionOpen(asked) = &open else {
         return Err(expected("connection.open"));
     };
+    if gateway.has_shards() {
+        let namespace = ticketrail_rabbitmq::namespace_of(asked.virtual_host.text()?);
+        if gateway
+            .hand_over(&mut socket.reader, None, namespace)
+            .await?
+            == Served::Elsewhere
+        {
+            return Err(End::Broken);
+        }
+    }
     let topology = Topology::open(
         Arc::clone(gateway),
         &broker,

@@ -887,6 +887,86 @@ pub struct ArchiveFault {
     #[prost(bool, tag = "4")]
     pub is_repaired: bool,
 }
+/// A Raft group that owns whole namespaces. Since release 0.5.0.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Shard {
+    /// Its name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Its members, by id.
+    #[prost(message, repeated, tag = "2")]
+    pub nodes: ::prost::alloc::vec::Vec<ShardNode>,
+    /// Its namespaces, by name.
+    #[prost(string, repeated, tag = "3")]
+    pub namespaces: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// A member of a shard.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ShardNode {
+    /// Its id, which is unique within its shard.
+    #[prost(uint64, tag = "1")]
+    pub node_id: u64,
+    /// Its address for clients.
+    #[prost(string, tag = "2")]
+    pub client_address: ::prost::alloc::string::String,
+    /// Its address for other nodes.
+    #[prost(string, tag = "3")]
+    pub peer_address: ::prost::alloc::string::String,
+}
+/// Asks to add a shard.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CreateShardRequest {
+    /// 1..255 bytes.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The address for other nodes of any of its members, as `host:port`.
+    #[prost(string, tag = "2")]
+    pub peer_address: ::prost::alloc::string::String,
+}
+/// The shard is a part of the cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CreateShardResponse {
+    /// It was that before.
+    #[prost(bool, tag = "1")]
+    pub already_existed: bool,
+}
+/// Asks to remove a shard.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveShardRequest {
+    /// Its name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+}
+/// The shard is removed.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveShardResponse {}
+/// Asks for the shards.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListShardsRequest {}
+/// All shards.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListShardsResponse {
+    /// The oldest first, which is `main`.
+    #[prost(message, repeated, tag = "1")]
+    pub shards: ::prost::alloc::vec::Vec<Shard>,
+}
+/// Asks to create a namespace in a shard.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PlaceNamespaceRequest {
+    /// The namespace's name. Required.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The shard's name. Required.
+    #[prost(string, tag = "2")]
+    pub shard: ::prost::alloc::string::String,
+}
+/// The shard has the namespace.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PlaceNamespaceResponse {
+    /// It had it before.
+    #[prost(bool, tag = "1")]
+    pub already_existed: bool,
+}
 /// Which connections a node accepts without TLS. Where TLS is required, every other call is refused with TLS_REQUIRED. Health checks
 /// are always accepted. So are clients on loopback, unless the setting `tls.plain_loopback` is false.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -1518,6 +1598,116 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
+        /// A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+        ///
+        /// Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
+        /// until all nodes run release 0.5.0.
+        pub async fn create_shard(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CreateShardRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateShardResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/CreateShard",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "CreateShard"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Removes a shard that owns no namespace. Its nodes then stop.
+        ///
+        /// Errors: INVALID_FIELD.
+        pub async fn remove_shard(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RemoveShardRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveShardResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/RemoveShard",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "RemoveShard"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+        pub async fn list_shards(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListShardsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListShardsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/ListShards",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "ListShards"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
+        ///
+        /// Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+        pub async fn place_namespace(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PlaceNamespaceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PlaceNamespaceResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/PlaceNamespace",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ClusterService", "PlaceNamespace"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1695,6 +1885,46 @@ pub mod cluster_service_server {
             request: tonic::Request<super::VerifyArchiveRequest>,
         ) -> std::result::Result<
             tonic::Response<super::VerifyArchiveResponse>,
+            tonic::Status,
+        >;
+        /// Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
+        /// A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+        ///
+        /// Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
+        /// until all nodes run release 0.5.0.
+        async fn create_shard(
+            &self,
+            request: tonic::Request<super::CreateShardRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateShardResponse>,
+            tonic::Status,
+        >;
+        /// Removes a shard that owns no namespace. Its nodes then stop.
+        ///
+        /// Errors: INVALID_FIELD.
+        async fn remove_shard(
+            &self,
+            request: tonic::Request<super::RemoveShardRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveShardResponse>,
+            tonic::Status,
+        >;
+        /// Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+        async fn list_shards(
+            &self,
+            request: tonic::Request<super::ListShardsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListShardsResponse>,
+            tonic::Status,
+        >;
+        /// Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
+        ///
+        /// Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+        async fn place_namespace(
+            &self,
+            request: tonic::Request<super::PlaceNamespaceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PlaceNamespaceResponse>,
             tonic::Status,
         >;
     }
@@ -2455,6 +2685,187 @@ pub mod cluster_service_server {
                     };
                     Box::pin(fut)
                 }
+                "/ticketrail.v1.ClusterService/CreateShard" => {
+                    #[allow(non_camel_case_types)]
+                    struct CreateShardSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::CreateShardRequest>
+                    for CreateShardSvc<T> {
+                        type Response = super::CreateShardResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateShardRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::create_shard(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateShardSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/RemoveShard" => {
+                    #[allow(non_camel_case_types)]
+                    struct RemoveShardSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::RemoveShardRequest>
+                    for RemoveShardSvc<T> {
+                        type Response = super::RemoveShardResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemoveShardRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::remove_shard(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RemoveShardSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/ListShards" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListShardsSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::ListShardsRequest>
+                    for ListShardsSvc<T> {
+                        type Response = super::ListShardsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListShardsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::list_shards(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListShardsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/PlaceNamespace" => {
+                    #[allow(non_camel_case_types)]
+                    struct PlaceNamespaceSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::PlaceNamespaceRequest>
+                    for PlaceNamespaceSvc<T> {
+                        type Response = super::PlaceNamespaceResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PlaceNamespaceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::place_namespace(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PlaceNamespaceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 _ => {
                     Box::pin(async move {
                         let mut response = http::Response::new(
@@ -2668,6 +3079,7 @@ pub struct Route {
 }
 /// The position in the replicated log at which a change was committed. Positions grow in commit order. A read that was answered at
 /// or after a position sees the change at that position. If nothing was changed, as in a read, only `index` is meaningful.
+/// In a cluster with shards, only the positions of one namespace can be compared.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CommitPosition {
     /// Index of the log entry, from 1.
@@ -19943,6 +20355,10 @@ crate::unary::call!("/ticketrail.v1.ClusterService/SetTlsPolicy", SetTlsPolicyRe
 crate::unary::call!("/ticketrail.v1.ClusterService/EnableArchive", EnableArchiveRequest, EnableArchiveResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/DisableArchive", DisableArchiveRequest, DisableArchiveResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/VerifyArchive", VerifyArchiveRequest, VerifyArchiveResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/CreateShard", CreateShardRequest, CreateShardResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/RemoveShard", RemoveShardRequest, RemoveShardResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/ListShards", ListShardsRequest, ListShardsResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/PlaceNamespace", PlaceNamespaceRequest, PlaceNamespaceResponse);
 crate::unary::call!("/ticketrail.v1.ConsumerService/Receive", ReceiveRequest, ReceiveResponse);
 crate::unary::call!("/ticketrail.v1.ConsumerService/Settle", SettleRequest, SettleResponse);
 crate::unary::call!("/ticketrail.v1.ConsumerService/Peek", PeekRequest, PeekResponse);

@@ -1,6 +1,7 @@
 //! Catches up with the log, since a lagging node may not know that a right was granted or revoked.
 //!
-//! A node catches up before each refusal. To allow a call, it must have caught up within [`FRESH_FOR`].
+//! A node catches up before each refusal. To allow a call, it must have caught up within [`FRESH_FOR`]. In a shard other than `main`,
+//! that includes the catalog.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::Access;
 use crate::log::submit::not_proposed;
-use crate::runtime::half_way;
+use crate::runtime::{half_way, lock};
 
 /// How long this node relies on its copy of the users. A revocation takes effect on every node within this time.
 const FRESH_FOR: Duration = Duration::from_secs(1);
@@ -31,13 +32,22 @@ pub(super) struct CatchUp {
     fresh_until_ms: AtomicU64,
     /// The last successful round, as (round number, start time).
     done: Mutex<Option<(u64, Instant)>>,
+    main_away: std::sync::Mutex<Option<Problem>>,
 }
 
 /// Catches up in the background, so that no call on a healthy node has to wait for it.
 pub(crate) async fn keep_fresh(access: Arc<Access>) {
+    let mut copied_at = Instant::now();
     loop {
         sleep(FRESH_FOR / 3).await;
-        if access.directory.is_current() && access.directory.has_users() {
+        let has_users = access.directory.is_current() && access.directory.has_users();
+        if access.shards.follows_main() {
+            let failure = access.catch_up(Instant::now() + FRESH_FOR).await.err();
+            if failure.is_none() {
+                copied_at = Instant::now();
+            }
+            access.note_main_away(failure.filter(|_| copied_at.elapsed() > STREAM_WAIT_MAX));
+        } else if has_users {
             // The calls that need the users report the failure.
             let _ = access.catch_up(Instant::now() + FRESH_FOR).await;
         }
@@ -50,6 +60,20 @@ impl Access {
         let until = Duration::from_millis(self.catch_up.fresh_until_ms.load(Ordering::Acquire));
         self.directory.is_current()
             && (!self.directory.has_users() || self.started.elapsed() < until)
+    }
+
+    /// Why this node has not copied the catalog for longer than an election takes.
+    pub(crate) fn main_away(&self) -> Option<Problem> {
+        lock(&self.catch_up.main_away).clone()
+    }
+
+    fn note_main_away(&self, why: Option<Problem>) {
+        let before = std::mem::replace(&mut *lock(&self.catch_up.main_away), why.clone());
+        match (before, why) {
+            (None, Some(why)) => tracing::warn!(%why, "this node cannot follow the shard `main`"),
+            (Some(_), None) => tracing::info!("this node follows the shard `main` again"),
+            _ => {}
+        }
     }
 
     /// Catches up for a call that is already open, and so has no deadline.
@@ -74,7 +98,11 @@ impl Access {
             let round = rounds.begun.fetch_add(1, Ordering::SeqCst) + 1;
             let began = Instant::now();
             self.log.read_barrier(deadline).await?;
+            if self.shards.follows_main() {
+                Box::pin(self.shards.copy_catalog(deadline)).await?;
+            }
             *done = Some((round, began));
+            self.note_main_away(None);
             self.directory.caught_up();
             let until_ms = (began + FRESH_FOR - self.started).as_millis() as u64;
             rounds.fresh_until_ms.store(until_ms, Ordering::Release);
@@ -94,6 +122,7 @@ impl Access {
         if self.log.leadership.borrow().leader.is_none() {
             return Err(not_proposed());
         }
+        self.main_away().map_or(Ok(()), Err)?;
         self.catch_up(half_way(deadline).min(Instant::now() + WAIT_MAX))
             .await
     }

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
+use ticketrail_core::command::{ChangeCatalog, CopyCatalog};
 use ticketrail_core::{
     ANONYMOUS, Command, Permission, Secret, SecretId, SecretKind, State, UserRow, WallTime,
 };
@@ -133,6 +134,24 @@ impl Directory {
     pub(crate) fn applied(&self, state: &State, commands: &[Command]) {
         for name in commands.iter().filter_map(user_changed_by) {
             self.change(|index| index.put(name, state.user(name), state.wall_now()));
+        }
+        for command in commands {
+            if let Command::ChangeCatalog(change) = command
+                && let ChangeCatalog::Copy(copy) = &**change
+            {
+                self.copied(state, copy);
+            }
+        }
+    }
+
+    fn copied(&self, state: &State, copy: &CopyCatalog) {
+        for name in copy.users.iter().map(|it| &it.name) {
+            self.change(|index| index.put(name, state.user(name), state.wall_now()));
+        }
+        // A copy does not name the users that it removes.
+        let known = lock(&self.index).by_name.len() + 1;
+        if known != state.users("").count() {
+            self.replace(state);
         }
     }
 

@@ -45,6 +45,7 @@ pub(crate) use self::single_sign_on::follow_providers;
 use self::token::TokenHash;
 use crate::log::Log;
 use crate::runtime::Entropy;
+use crate::shards::Shards;
 
 /// While a secret is due to expire, the wall clock is read at least this often, because it may jump.
 const END_LOOK_MAX: Duration = Duration::from_secs(1);
@@ -55,6 +56,7 @@ pub(crate) struct Access {
     pub(crate) activity: Activity,
     pub(crate) hashers: Hashers,
     pub(crate) started: Instant,
+    pub(crate) shards: Shards,
     log: Arc<Log>,
     catch_up: CatchUp,
     guesses: Guesses,
@@ -67,7 +69,7 @@ pub(crate) struct Access {
 
 impl Access {
     pub(crate) fn new(
-        log: Arc<Log>,
+        shards: Shards,
         directory: Arc<Directory>,
         first_admin: Option<TokenHash>,
         signing_key: Option<SigningKey>,
@@ -79,7 +81,8 @@ impl Access {
             activity: Activity::new(),
             hashers: Hashers::default(),
             started: Instant::now(),
-            log,
+            log: Arc::clone(&shards.log),
+            shards,
             catch_up: CatchUp::default(),
             guesses: Guesses::default(),
             first_admin,

@@ -149,6 +149,14 @@ impl Access {
         };
         let actor = self.stand_in(&name, source, Proof::Owner);
         let act = actor.act_in_cluster(action, &name, detail);
+        if self.shards.follows_main() {
+            let main = self.shards.main()?;
+            let created = self
+                .shards
+                .propose(&main, Some(act), command, deadline)
+                .await;
+            return self.catch_up(deadline).await.and(created);
+        }
         let submitted = (self.log).submit_with(Some(&act), &command, &[], Urgency::Now, deadline);
         submitted.await.map(drop)
     }

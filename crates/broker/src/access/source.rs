@@ -163,7 +163,9 @@ impl Source {
         names.iter().any(|anonymous| anonymous == name)
     }
 
-    pub(super) fn is_private(&self) -> bool {
+    /// Whether nobody else can read the connection.
+    #[must_use]
+    pub fn is_private(&self) -> bool {
         self.is_private
     }
 

@@ -69,6 +69,7 @@ impl AuthorizedBroker {
         if self.log().hub.state_version() < ARCHIVE {
             return Err(Problem::not_yet("an archive"));
         }
+        self.broker().check_one_shard("an archive")?;
         let (archive, url) = (self.broker().archive(), request.url.trim_end_matches('/'));
         let Some(row) = archive.row() else {
             if url.is_empty() {

@@ -26,7 +26,12 @@ impl Broker {
     /// The health of this node. Contacts no other node.
     #[must_use]
     pub fn health(&self) -> Health {
-        self.parts.cluster.health()
+        let mut health = self.parts.cluster.health();
+        if health.unhealthy.is_none() && !self.has_fresh_users() {
+            let why = self.access().main_away();
+            health.unhealthy = why.map(|it| Unhealthy::WithoutMain(it.message().to_owned()));
+        }
+        health
     }
 
     /// The number of entries that a member should have acknowledged by now but has not. Always 0 unless this node leads.

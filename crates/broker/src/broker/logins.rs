@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ticketrail_core::shard::ShardId;
 use ticketrail_core::{NodeId, SecretId, UserRow};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::scram::{ITERATIONS, Salt};
@@ -116,8 +117,10 @@ impl Broker {
     }
 
     pub(crate) fn scram_salt(&self, user: &str) -> Salt {
-        self.access()
-            .scram_salt(self.parts.cluster.cluster_id, user)
+        // If the shards derived different salts, that would tell that a user does not exist.
+        let main = self.shard(ShardId::MAIN).map(|it| it.cluster_id);
+        let cluster_id = main.unwrap_or(self.parts.cluster.cluster_id);
+        self.access().scram_salt(cluster_id, user)
     }
 
     /// The caller for a connection that has shown the certificate of a node. It may ask for the status, and to be added and promoted.
@@ -130,6 +133,12 @@ impl Broker {
     #[must_use]
     pub fn knows_users(&self) -> bool {
         self.access().directory.is_current()
+    }
+
+    /// Whether there is a user besides `anonymous`.
+    #[must_use]
+    pub fn has_users(&self) -> bool {
+        self.access().directory.has_users()
     }
 
     /// Whether this node has also caught up recently enough to allow a call: it may have been cut off while a right was revoked.

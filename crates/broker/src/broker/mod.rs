@@ -11,6 +11,7 @@ mod cluster;
 pub(crate) mod consuming;
 pub(crate) mod figures;
 mod logins;
+pub(crate) mod placement;
 pub(crate) mod popper;
 mod receipts;
 pub(crate) mod removal_log;

@@ -53,7 +53,9 @@ pub(crate) async fn announce(cluster: Arc<Cluster>, access: Arc<Access>, entropy
         tracing::debug!(%error, "boot not announced yet");
     }
     // This process's `NodeBooted` has been applied, so everything that was committed before the start has been applied too.
-    access.directory.caught_up();
+    if !access.shards.follows_main() {
+        access.directory.caught_up();
+    }
     tracing::info!(%node, "serving");
 }
 

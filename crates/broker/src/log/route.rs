@@ -7,6 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use ticketrail_core::NodeId;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::peer::{AskShardRequest, AskShardResponse};
 use ticketrail_proto::stored::{StoredCommand, encode_commands};
 use ticketrail_raft::{Leadership, Watcher};
 use tokio::sync::mpsc;
@@ -38,6 +40,16 @@ pub trait Link: Send + Sync + 'static {
     /// Probes `leader` for at most two seconds, without side effects. Returns how many entries this node is late in acknowledging,
     /// according to the leader's `Broker::overdue_entries`. The error says why the leader could not be reached.
     fn reach(&self, leader: NodeId) -> BoxFuture<'static, Result<u64, String>>;
+
+    /// Asks the node at a peer address, which is of another shard. The caller limits the wait. By default no such node is reached.
+    fn ask_shard(
+        &self,
+        address: &str,
+        _: AskShardRequest,
+    ) -> BoxFuture<'static, Result<AskShardResponse, Problem>> {
+        let problem = Problem::wrong_cluster(format!("`{address}` is outside this group"));
+        Box::pin(std::future::ready(Err(problem)))
+    }
 }
 
 /// Commands for a leader.

@@ -11,8 +11,8 @@ use ticketrail_core::version::{
     KEY_OWNERS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PAGED_INDEX,
     PARTITIONS, POLICIES, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION, RABBITMQ_RULES,
     REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES,
-    SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONAL_PRODUCERS,
-    TRANSACTIONS, USERS, WRAPPING_RANGES,
+    SESSION_MODES, SHARDS, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS,
+    TRANSACTIONAL_PRODUCERS, TRANSACTIONS, USERS, WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -59,6 +59,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::SessionsLost(SessionsLost { node: _, boot: _ })
         | Command::AdmitNode(AdmitNode { node: _, disk: _ })
         | Command::RetireNode(RetireNode { node: _ }) => Needs::NOTHING,
+        Command::ChangeCatalog(_) => since(SHARDS, "a shard"),
         Command::ChangeArchive(_) => since(ARCHIVE, "an archive"),
         Command::PageIndex(_) => since(PAGED_INDEX, "a page of a stream's index"),
         Command::SetTlsPolicy(SetTlsPolicy { cluster_id: _, policy }) => kinds::tls_policy(*policy),

@@ -21,6 +21,8 @@ pub struct BrokerConfig {
     pub disk: DiskId,
     /// The cluster id, which is written into the first log entry of a new cluster.
     pub cluster_id: u128,
+    /// The name of this node's shard, unless that is `main`. Such a node serves no client until a cluster has taken the shard.
+    pub shard: Option<String>,
     /// The newest state machine version that this node advertises. Normally [`ticketrail_core::STATE_VERSION`];
     /// the simulator may set an older one.
     pub state_version: u32,

@@ -7,6 +7,7 @@ mod sinks;
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -36,6 +37,7 @@ use crate::log::route::Link;
 use crate::overload::{self, Admission};
 use crate::partitions;
 use crate::schedules;
+use crate::shards::Shards;
 use crate::streams::largest;
 
 /// Why a broker did not start.
@@ -65,14 +67,19 @@ impl Broker {
         };
         let hub = Arc::new(Hub::new(owner));
         let directory = Arc::new(Directory::new());
+        let has_shards = Arc::new(AtomicBool::new(false));
         let sink: Arc<dyn AppliedSink> = Arc::new(Sinks {
             directory: Arc::clone(&directory),
             hub: Arc::clone(&hub),
+            has_shards: Arc::clone(&has_shards),
         });
         let replica = start_replica(sink)
             .await
             .map_err(|error| StartError(error.to_string()))?;
-        replica.with_state(|state| directory.replace(state));
+        replica.with_state(|state| {
+            directory.replace(state);
+            has_shards.store(state.has_shards(), Ordering::Relaxed);
+        });
         let mut tasks = JoinSet::new();
         let mut spawn = |name: &'static str, task: BoxFuture<'static, ()>| {
             let replica = replica.clone();
@@ -100,10 +107,19 @@ impl Broker {
             &config.admission,
             &mut spawn,
         ));
+        // The users of a shard are those of `main`.
+        let first_admin = config.first_admin.filter(|_| config.shard.is_none());
+        let shards = Shards {
+            log: Arc::clone(&log),
+            link: Arc::clone(&link),
+            name: config.shard,
+            are_many: has_shards,
+            place: (config.node.0 as usize).into(),
+        };
         let access = Arc::new(Access::new(
-            Arc::clone(&log),
+            shards,
             directory,
-            config.first_admin,
+            first_admin,
             config.signing_key,
             config.oidc,
             Arc::clone(&config.entropy),

@@ -1,6 +1,7 @@
 //! The receivers of applied entries.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use ticketrail_core::State;
 use ticketrail_raft::{AppliedEntry, AppliedSink, Observer, Origin, Replaced};
@@ -12,6 +13,7 @@ use crate::hub::Hub;
 pub(super) struct Sinks {
     pub(super) directory: Arc<Directory>,
     pub(super) hub: Arc<Hub>,
+    pub(super) has_shards: Arc<AtomicBool>,
 }
 
 impl AppliedSink for Sinks {
@@ -21,11 +23,13 @@ impl AppliedSink for Sinks {
 
     fn applied(&self, state: &State, applied: AppliedEntry<'_>) {
         self.directory.applied(state, &applied.entry.commands);
+        self.has_shards.store(state.has_shards(), Ordering::Relaxed);
         self.hub.applied(state, applied);
     }
 
     fn replaced(&self, state: &State, replaced: Replaced) {
         self.directory.replace(state);
+        self.has_shards.store(state.has_shards(), Ordering::Relaxed);
         self.hub.replaced(state, replaced);
     }
 

@@ -42,6 +42,7 @@ mod reading;
 mod rights;
 mod schedules;
 mod setting_changes;
+mod shards;
 pub(crate) mod stream_outlines;
 mod undeclared;
 

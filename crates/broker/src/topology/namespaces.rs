@@ -67,6 +67,11 @@ impl AuthorizedBroker {
         let deleting = self.perform_whole(namespace, &command, deadline);
         let committed = line.outcome(deleting).await?;
         line.done(None);
+        let access = self.broker().access();
+        if access.shards.follows_main() {
+            // This frees the name. If `main` is away, the background does that later.
+            let _ = access.catch_up_within(deadline).await;
+        }
         Ok(committed.map(drop))
     }
 }

@@ -54,6 +54,33 @@ impl AuthorizedBroker {
         Ok(page(read.await?, size, ""))
     }
 
+    /// Like [`Self::namespaces`], with the bare names of those that other shards own.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn namespaces_of_all_shards(
+        &self,
+        after: Option<&str>,
+        size: PageSize,
+        deadline: Instant,
+    ) -> Result<Page<v1::Namespace>, Problem> {
+        if !self.broker().has_shards() {
+            return self.namespaces(after, size, deadline).await;
+        }
+        self.log().read_barrier(deadline).await?;
+        // While `main` is away, this shard still lists what it knows.
+        let _ = self.broker().access().catch_up_within(deadline).await;
+        let visibility = self.visibility();
+        let found = self.replica().with_state(|state| {
+            let mut names = Vec::from_iter(state.placements().map(|(name, _)| name));
+            names.retain(|name| Some(*name) > after && visibility.sees_namespace(name));
+            names.sort_unstable();
+            let names = names.into_iter().take(size.get() + 1);
+            names.map(|name| describe::namespace(state, name)).collect()
+        });
+        Ok(page(found, size, ""))
+    }
+
     /// A queue or a stream.
     ///
     /// # Errors

@@ -165,6 +165,7 @@ impl Node {
             state_version,
             voters: 1,
             first_admin: None,
+            shard: None,
             signing_key: ticketrail_broker::SigningKey::parse(&"7".repeat(64)).ok(),
             oidc: None,
             admission: AdmissionConfig {

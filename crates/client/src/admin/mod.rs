@@ -12,3 +12,4 @@ mod members;
 mod messages;
 mod open_transactions;
 mod queues;
+mod shards;

@@ -1,10 +1,10 @@
 //! `CreateNamespace`.
 
-use super::{Answer, check_cap, check_name};
+use super::{Answer, check, check_name};
 use crate::command::CreateNamespace;
-use crate::data::limits;
 use crate::data::outcome::Outcome;
 use crate::data::row::NamespaceRow;
+use crate::data::shard::ShardId;
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -14,7 +14,19 @@ impl State {
         if self.has_namespace(&command.namespace) {
             return Ok(Outcome::Done);
         }
-        check_cap("namespaces", self.namespaces.len(), limits::NAMESPACES_MAX)?;
+        let is_free = self.placement(&command.namespace).is_none();
+        check(
+            is_free && self.own_shard() == ShardId::MAIN,
+            "placement",
+            "be in this shard",
+        )?;
+        self.check_namespace_cap()?;
+        self.insert_namespace(&command.namespace);
+        self.catalog.note_change();
+        Ok(Outcome::Done)
+    }
+
+    pub(super) fn insert_namespace(&mut self, name: &str) {
         let made = Namespace {
             row: NamespaceRow {
                 created_at: self.creation_time(),
@@ -22,8 +34,7 @@ impl State {
             },
             ..Namespace::default()
         };
-        self.namespaces.insert(command.namespace.clone(), made);
-        Ok(Outcome::Done)
+        self.namespaces.insert(name.into(), made);
     }
 }
 

@@ -33,7 +33,14 @@ impl State {
         if let Some(part) = self.delete_part_of_namespace(name) {
             return Ok(part);
         }
-        let removed = self.namespaces.remove(name).unwrap_or_default();
+        self.remove_namespace(name);
+        self.note_deleted_namespace(name);
+        Ok(Outcome::Done)
+    }
+
+    /// It must have no queue, exchange or schedule.
+    pub(super) fn remove_namespace(&mut self, name: &str) {
+        let removed = self.namespaces.remove(&name.into()).unwrap_or_default();
         self.context.messages.meters.close(removed.meter);
         if removed.row.quota.max_deduplication_ids > 0 {
             self.count_extra_ids();
@@ -41,14 +48,13 @@ impl State {
         for producer in removed.producers {
             self.forget_producer(producer);
         }
-        self.labels.remove(name, &LabelsOf::Namespace(name.clone()));
+        self.labels.remove(name, &LabelsOf::Namespace(name.into()));
         self.policies.set(name, Policies::default(), None);
         let jobs = self.jobs.iter();
-        let jobs = jobs.filter(|(_, job)| job.namespace == *name);
+        let jobs = jobs.filter(|(_, job)| job.namespace == name);
         for job in jobs.map(|(id, _)| *id).collect::<Vec<JobId>>() {
             self.jobs.remove(&job);
         }
-        Ok(Outcome::Done)
     }
 }
 

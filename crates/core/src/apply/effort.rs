@@ -181,6 +181,7 @@ impl State {
                 ArchiveStep::End(_) => ENTRY_EFFORT_MAX,
                 _ => 0,
             },
+            Command::ChangeCatalog(_) => ENTRY_EFFORT_MAX / 4,
             Command::PageIndex(_) => ENTRY_EFFORT_MAX / 4,
             Command::Fetch(fetch) => fetch.offsets.len() as u64,
             Command::Bootstrap(_)

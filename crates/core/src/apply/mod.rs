@@ -60,6 +60,7 @@ mod set_tls_policy;
 mod set_version;
 mod settings;
 mod settle;
+mod shards;
 mod start_job;
 mod statuses;
 mod together;
@@ -181,6 +182,7 @@ impl State {
             Command::RetireNode(command) => self.retire_node(command),
             Command::SetTlsPolicy(command) => Ok(self.set_tls_policy(command)),
             Command::ChangeArchive(command) => self.change_archive(at.index, command),
+            Command::ChangeCatalog(command) => self.change_catalog(command),
             Command::PageIndex(command) => self.page_index(at, command),
             Command::CreateUser(command) => self.create_user(command),
             Command::UpdateUser(command) => self.update_user(command),

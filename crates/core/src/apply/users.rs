@@ -16,6 +16,7 @@ use crate::state::State;
 
 impl State {
     pub(super) fn create_user(&mut self, command: &CreateUser) -> Answer {
+        self.check_main()?;
         check_user_name(&command.name)?;
         if let Some(there) = self.user(&command.name) {
             if there.id != UserId::ANONYMOUS && there.key == command.key {
@@ -85,6 +86,7 @@ impl State {
             return Err(Rejection::LastAdmin);
         } else {
             self.users.remove(id);
+            self.catalog.note_change();
         }
         Ok(Outcome::Done)
     }
@@ -99,13 +101,17 @@ impl State {
                 "home",
                 "not be set for `anonymous`: change the port's setting, such as `kafka.namespace`",
             )?;
-            self.find_namespace(home)?;
+            if self.placement(home).is_none() {
+                self.find_namespace(home)?;
+            }
         }
         user.home = home.into();
         Ok(())
     }
 
+    /// Finds a user in order to change it.
     pub(super) fn find_user(&self, name: &str) -> Result<&Arc<UserRow>, Rejection> {
+        self.check_main()?;
         let missing = || Rejection::UserNotFound { user: name.into() };
         self.user(name).ok_or_else(missing)
     }
@@ -124,6 +130,7 @@ impl State {
         }
         let user = Arc::new(user);
         self.users.put(Arc::clone(&user));
+        self.catalog.note_change();
         Ok(Outcome::UserChanged {
             user,
             changed: true,

@@ -192,6 +192,10 @@ impl Restoring {
             (RowKey::Retired(key), Row::Retired(row)) => {
                 return self.state.archive.retired.load(key, row);
             }
+            (RowKey::Catalog, Row::Catalog(row)) => return self.state.catalog.row.load((), *row),
+            (RowKey::Placement(name), Row::Placement(row)) => {
+                return self.state.catalog.placements.load(name, row);
+            }
             (RowKey::User(id), Row::User(user)) => return self.state.users.load(id, user),
             (RowKey::Audit(number), Row::Audit(row)) => {
                 return row.number == number && self.state.audit.load(number, row);

@@ -79,6 +79,7 @@ impl State {
             rows.push((RowKey::Transactional(id.clone()), row));
         }
         self.archive.rows(&mut rows);
+        self.catalog.rows(&mut rows);
         rows.extend(self.labels.rows());
         rows.extend(self.policies.rows());
         rows.extend(self.context.reasons.rows());
@@ -128,6 +129,7 @@ impl State {
         self.labels.drain_changes(rows_left, &mut tell_new);
         self.policies.drain_changes(rows_left, &mut tell_new);
         self.archive.drain_changes(rows_left, &mut tell_new);
+        self.catalog.drain_changes(rows_left, &mut tell_new);
         self.context.reasons.drain_changes(rows_left, &mut tell_new);
         self.context.sessions.drain_dirty(rows_left, |id, session| {
             let row = session.map(|session| Row::Session(session.row.clone()));

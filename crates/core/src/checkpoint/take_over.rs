@@ -55,6 +55,8 @@ impl State {
         let ids = ids.checked_add(limits::MESSAGE_ID_GAP);
         self.next_message_id.0 = ids.ok_or_else(|| halt("there are no message ids left"))?;
         self.meta_dirty = true;
+        // Only a cluster with one shard has backups, but its catalog would keep the old id.
+        self.catalog.row.clear();
         let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
         for node in nodes {
             self.nodes.remove(&node);

@@ -140,6 +140,7 @@ mod partitions;
 mod policies;
 mod publishing;
 mod schedules;
+mod shards;
 pub mod statuses;
 mod together;
 mod topology;
@@ -171,6 +172,7 @@ pub use self::partitions::*;
 pub use self::policies::*;
 pub use self::publishing::*;
 pub use self::schedules::*;
+pub use self::shards::*;
 pub use self::statuses::*;
 pub use self::together::*;
 pub use self::topology::*;
@@ -404,6 +406,8 @@ pub enum Command {
     SetTlsPolicy(SetTlsPolicy),
     /// Enables or disables the archive, or records what its bucket has.
     ChangeArchive(Box<ChangeArchive>),
+    /// Adds or removes a shard, places a namespace, or copies the catalog.
+    ChangeCatalog(Box<ChangeCatalog>),
     /// Moves a part of a stream's index out of the memory.
     PageIndex(PageIndex),
     /// Makes a user.

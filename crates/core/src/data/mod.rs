@@ -33,6 +33,7 @@ pub mod row;
 pub(crate) mod schedule;
 pub(crate) mod session_mode;
 pub mod settings;
+pub mod shard;
 pub(crate) mod status;
 pub(crate) mod tls;
 pub mod trace;

@@ -42,6 +42,7 @@ use crate::data::partitions::{Piece, PositionRow, SequenceKey, SequenceLosses, S
 use crate::data::policy::Policy;
 use crate::data::quota::Quota;
 use crate::data::schedule::{ScheduleName, ScheduleRow};
+use crate::data::shard::{CatalogRow, Placement};
 use crate::data::status::StatusRecord;
 use crate::data::tls::TlsRule;
 use crate::data::transactional::{TransactionalId, TransactionalRow};
@@ -184,6 +185,10 @@ pub enum RowKey {
     Retired(ObjectKey),
     /// A page of a stream's index: [`Row::Page`].
     Page(QueueId, PageKey),
+    /// The catalog, once there was a second shard: [`Row::Catalog`].
+    Catalog,
+    /// A namespace that the catalog places, by name: [`Row::Placement`].
+    Placement(String),
 }
 
 /// An object that has labels, named as in the key of its own row.
@@ -282,6 +287,10 @@ pub enum Row {
     Retired(RetiredRow),
     /// A page of a stream's index.
     Page(alloc::boxed::Box<PageRow>),
+    /// The catalog.
+    Catalog(alloc::boxed::Box<CatalogRow>),
+    /// The owner of a namespace.
+    Placement(Placement),
 }
 
 /// The policies of a namespace. The row exists while there are any, or while queues still have to learn that the last one is gone.

@@ -296,3 +296,6 @@ pub const PAGED_INDEX: u32 = RELEASE_0_5_0;
 
 /// A user can have a home namespace.
 pub const HOMES: u32 = RELEASE_0_5_0;
+
+/// A cluster can have several shards.
+pub const SHARDS: u32 = RELEASE_0_5_0;

@@ -6,6 +6,7 @@ mod archive;
 mod audit;
 mod batch_keys;
 pub(crate) mod caps;
+mod catalog;
 pub(crate) mod label_rows;
 pub(crate) mod namespace;
 mod policies;
@@ -84,6 +85,7 @@ pub struct State {
     /// Empty until a policy is set.
     pub(crate) tls_rule: Tracked<(), TlsRule>,
     pub(crate) archive: archive::Archive,
+    pub(crate) catalog: catalog::Catalog,
     pub(crate) users: Users,
     /// The audit log, by number.
     pub(crate) audit: Tracked<u64, Box<AuditRow>>,

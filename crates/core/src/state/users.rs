@@ -97,6 +97,28 @@ impl Users {
         self.rows.insert(user.id, user);
     }
 
+    /// Like [`Self::put`], for a copy from `main`. It removes the users in its way, whose own changes are yet to be copied.
+    pub(crate) fn displace_with(&mut self, user: &Arc<UserRow>) {
+        let (ids, names) = (user.secrets.iter().map(|it| it.id), || {
+            certificates(&user.secrets)
+        });
+        if (user.id == UserId::ANONYMOUS) != (user.name == ANONYMOUS)
+            || (user.id == UserId::ANONYMOUS && !user.secrets.is_empty())
+            || BTreeSet::from_iter(ids.clone()).len() < user.secrets.len()
+            || BTreeSet::from_iter(names()).len() < names().count()
+        {
+            return;
+        }
+        let mut others = Vec::from_iter(self.names.get(&user.name).copied());
+        others.extend(ids.filter_map(|id| self.owner_of_secret(id)));
+        others.extend(names().filter_map(|name| self.owner_of_certificate(name)));
+        for other in others.into_iter().filter(|it| *it != user.id) {
+            self.remove(other);
+        }
+        self.last_id = self.last_id.max(user.id);
+        self.put(Arc::clone(user));
+    }
+
     /// Removes a user other than `anonymous`.
     pub(crate) fn remove(&mut self, id: UserId) {
         self.unindex(id);

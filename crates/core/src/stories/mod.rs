@@ -40,6 +40,7 @@ mod routing;
 mod schedules;
 pub(crate) mod script;
 mod session_modes;
+mod shards;
 mod sharing;
 mod single_messages;
 mod statuses;

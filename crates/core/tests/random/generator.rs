@@ -298,6 +298,13 @@ impl Generator {
                 }),
                 false => ArchiveStep::Disable(()),
             };
+            if self.random.one_in(3) {
+                let new = shard::Shard {
+                    name: "events".into(),
+                    ..Default::default()
+                };
+                return Command::ChangeCatalog(ChangeCatalog::Add(new).into());
+            }
             let id = archive::ArchiveId(1);
             return Command::ChangeArchive(ChangeArchive { id, step }.into());
         }

@@ -135,6 +135,12 @@ impl Connection {
             if let Some(end) = self.end.take() {
                 break end;
             }
+            if self.awaits_route() {
+                if let Err(why) = self.route().boxed().await {
+                    self.end_with(End::Dismissed(why));
+                }
+                continue;
+            }
             match self
                 .socket
                 .takes_answers()
@@ -173,7 +179,8 @@ impl Connection {
     /// Ready when there is a request to serve, or the connection ends.
     fn poll_request(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.exchange(false, cx);
-        if self.socket.input.peek().is_some() && self.socket.takes_answers() {
+        if self.socket.input.peek().is_some() && self.socket.takes_answers() || self.awaits_route()
+        {
             return Poll::Ready(());
         }
         if self.socket.input.peek().is_none() || self.socket.has_left() {
@@ -250,6 +257,10 @@ impl Connection {
         if let Some(link) = self.link.take() {
             link.close().await;
         }
+    }
+
+    fn awaits_route(&self) -> bool {
+        self.port.gateway.has_shards() && self.socket.awaits_route()
     }
 
     fn is_idle(&self) -> bool {

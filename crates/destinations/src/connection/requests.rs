@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt;
 use ticketrail_broker::{CallKind, Share, WhenWoken};
+use ticketrail_gateway::Served;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_proto::error::Reason;
 
@@ -99,10 +100,28 @@ impl Connection {
     }
 
     async fn connect(&mut self, connect: Connect) -> Result<(), Refusal> {
+        if self.port.gateway.has_shards() {
+            let port = self.port.clone();
+            self.beside(authenticate(&port, &connect)).await?;
+            if self.route().await? == Served::Elsewhere {
+                return Ok(());
+            }
+        }
         let link = Arc::new(self.beside(Link::open(self.port.clone(), connect)).await?);
         self.lost = Some(WhenWoken::new(Arc::clone(&link).lost().boxed()));
         (self.link, self.socket.input.is_logged_in) = (Some(link), true);
         Ok(())
+    }
+
+    /// Ends the connection here if another shard has the namespace of its last login.
+    pub(super) async fn route(&mut self) -> Result<Served, Refusal> {
+        let caller = self.port.connection.login.last_caller();
+        let port = caller.map_or_else(|| self.port.clone(), |it| self.port.for_caller(&it));
+        let served = self.socket.hand_over(&port).await?;
+        if served == Served::Elsewhere {
+            self.end_with(End::Left);
+        }
+        Ok(served)
     }
 
     async fn perform(

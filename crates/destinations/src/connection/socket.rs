@@ -4,6 +4,7 @@ use std::pin::Pin;
 use std::task::Context;
 use std::time::Duration;
 
+use ticketrail_gateway::Served;
 use ticketrail_gateway::connection::{self, Writer};
 use ticketrail_gateway::limits::request_bytes_max;
 use ticketrail_gateway::listen::Accepted;
@@ -139,6 +140,26 @@ impl Socket {
         {
             self.input.end.get_or_insert(End::Left);
         }
+    }
+
+    pub(super) fn awaits_route(&self) -> bool {
+        self.codec.load().awaits_route
+    }
+
+    /// Passes the connection to the shard of the port's namespace, if that is another.
+    pub(super) async fn hand_over(&mut self, port: &Port) -> Result<Served, Problem> {
+        if self.codec.load().has_served {
+            self.input.reader.take_recording();
+        }
+        let (reader, writer) = (&mut self.input.reader, Some(&mut self.writer));
+        let served = port
+            .gateway
+            .hand_over(reader, writer, &port.namespace)
+            .await?;
+        if served == Served::Here {
+            self.codec.stay_here();
+        }
+        Ok(served)
     }
 
     /// Writes the last frames, and closes.

@@ -4,10 +4,11 @@ use std::future::poll_fn;
 use std::mem;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::{BufMut as _, BytesMut};
+use bytes::{BufMut as _, Bytes, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{Admission, Budget, BufferShare, Share};
@@ -16,7 +17,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWrite as _};
 use tokio::time::timeout;
 
 use super::Socket;
-use crate::limits::{CALL_TIME_MAX, PROGRESS_BYTES_MIN, READ_BYTES_MAX, READ_BYTES_MIN};
+use crate::limits::{
+    CALL_TIME_MAX, PROGRESS_BYTES_MIN, READ_BYTES_MAX, READ_BYTES_MIN, REPLAY_BYTES_FREE,
+    REPLAY_BYTES_MAX,
+};
 use crate::listen::Connection;
 use crate::runtime::Stall;
 
@@ -30,6 +34,10 @@ pub struct Reader {
     counted: BufferShare,
     reservation: Reservation,
     stall: Stall,
+    /// All that has arrived, while the connection may still be relayed.
+    recorded: Option<(BytesMut, BufferShare)>,
+    /// Another task relays the socket.
+    is_relayed: bool,
 }
 
 /// Why nothing more can be read.
@@ -51,7 +59,11 @@ enum Reservation {
 
 impl Reader {
     pub(super) fn new(socket: Socket, admission: &Arc<Admission>) -> Self {
+        let connection = Arc::clone(socket.lock().connection());
+        let is_recorded = connection.relaying.is_recorded.load(Ordering::Relaxed);
         Self {
+            recorded: is_recorded.then(|| (BytesMut::new(), admission.memory.input.share())),
+            is_relayed: false,
             bytes: BytesMut::new(),
             socket,
             admission: Arc::clone(admission),
@@ -102,6 +114,9 @@ impl Reader {
 
     /// Reads once, although the client owes nothing: to notice that it has left.
     pub fn poll_ahead(&mut self, cx: &mut Context<'_>) -> Poll<Result<usize, NoInput>> {
+        if self.is_relayed {
+            return Poll::Ready(Err(NoInput::Left));
+        }
         // A protocol may have made exact room for a large request, whose end must not move it.
         let room_min = match self.reservation {
             Reservation::Held(..) => 1,
@@ -118,6 +133,14 @@ impl Reader {
         let Ok(read @ 1..) = ready!(pin!(self.socket.lock().read_buf(room)).poll(cx)) else {
             return Poll::Ready(Err(NoInput::Left));
         };
+        if let Some((all, counted)) = &mut self.recorded {
+            all.extend_from_slice(&self.bytes[self.bytes.len() - read..]);
+            counted.set(all.len());
+            let is_short = all.len() > REPLAY_BYTES_FREE && counted.all().is_full();
+            if is_short || all.len() > REPLAY_BYTES_MAX {
+                self.recorded = None;
+            }
+        }
         self.stall.note_progress(read);
         self.read_bytes = (4 * read).clamp(READ_BYTES_MIN, READ_BYTES_MAX);
         Poll::Ready(Ok(read))
@@ -155,6 +178,19 @@ impl Reader {
         };
         self.bytes = BytesMut::from(&self.bytes[..]);
         Some(share)
+    }
+
+    /// Ends the recording of a connection, or its replay. Returns all that has arrived, unless that was too much.
+    pub fn take_recording(&mut self) -> Option<Bytes> {
+        self.socket.lock().end_replay();
+        self.recorded.take().map(|(all, _)| all.freeze())
+    }
+
+    /// Gives the socket to a relay. To the protocol, the client has then left.
+    pub(crate) fn give_up(&mut self) -> Socket {
+        self.is_relayed = true;
+        self.forget_requests();
+        self.socket.clone()
     }
 
     /// Frees all that is kept of requests.

@@ -134,7 +134,9 @@ impl Gateway {
     ) -> Result<ScramChallenge, Problem> {
         self.record_and_check_tls(connection, call)?;
         self.learn_users(call.deadline).await?;
-        Ok(self.broker.scram_challenge(user))
+        let mut challenge = self.broker.scram_challenge(user);
+        connection.relaying.agree_on_nonce(&mut challenge.nonce);
+        Ok(challenge)
     }
 
     fn admit_caller(&self, caller: &Caller, call: &Call<'_>) -> Result<Admitted, Problem> {

@@ -8,11 +8,13 @@ mod health;
 mod host;
 mod live_nodes;
 mod quorum_loss;
+pub(crate) mod relay;
 mod stopping;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, OnceLock};
 
 use ticketrail_broker::{Admission, Broker, MessageCounts, MessageLimits};
 use ticketrail_core::NodeId;
@@ -30,6 +32,7 @@ pub(crate) use health::quorum_lost_for;
 use live_nodes::Directory;
 pub use live_nodes::{LiveNode, LiveNodes, MemberHealth};
 pub use quorum_loss::QuorumLoss;
+pub use relay::Served;
 pub use stopping::{Stopping, Streams};
 
 /// The parts of a node from which the server builds its [`Gateway`].
@@ -82,6 +85,9 @@ pub struct Gateway {
     readiness: watch::Sender<Readiness>,
     /// Limits the number of concurrent backups.
     backups: Arc<Semaphore>,
+    /// Set once the ports are served.
+    pub(crate) tunnel_ports: OnceLock<relay::TunnelPorts>,
+    tunnels_opened: AtomicUsize,
 }
 
 impl Gateway {
@@ -103,6 +109,8 @@ impl Gateway {
             control: parts.control,
             readiness: watch::Sender::default(),
             backups: Arc::new(Semaphore::new(limits::BACKUPS_MAX)),
+            tunnel_ports: OnceLock::new(),
+            tunnels_opened: AtomicUsize::new(parts.node_id.0 as usize),
         })
     }
 

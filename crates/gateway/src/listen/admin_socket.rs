@@ -78,6 +78,7 @@ impl AdminSocket {
                 client: None,
                 protection: Protection::Exempt,
                 login: Login::new(Source::admin_socket(), false),
+                relaying: Default::default(),
             };
             Some((Accepted::local(stream, connection, slot), port))
         });

@@ -84,30 +84,56 @@ impl Guarded {
         let canonical = |end: SocketAddr| SocketAddr::new(end.ip().to_canonical(), end.port());
         let to = stream.local_addr().ok().map(canonical);
         from.address = canonical(from.address);
-        let rules = config.clients.as_ref();
-        let listed = rules.map(|rules| rules.list.connected(opening.protocol, from.address));
-        let (client, connected) = listed.unzip();
-        Some(Self {
-            _file: rules.map(|rules| rules.files.register(stream.as_raw_fd(), kill.clone())),
+        let mut guarded = Self {
+            _file: None,
             stream,
-            killed: WhenWoken::new(kill.cancelled_owned()),
+            killed: WhenWoken::new(kill.clone().cancelled_owned()),
             other_ends: Vec::new(),
             unread: Stall::default(),
             queued_bytes: 0,
-            admission: rules.map(|rules| Arc::clone(&rules.admission)),
+            admission: None,
             watch,
             from,
             to,
             publish: config.publish_budget(),
-            client,
+            client: None,
             opening,
-            anonymous_names: rules
-                .filter(|_| opening.always_logs_in)
-                .map(|rules| Arc::clone(&rules.anonymous_names)),
+            anonymous_names: None,
             _slot: slot,
             _counted: config.counts.accept(),
-            _connected: connected,
-        })
+            _connected: None,
+        };
+        guarded.follow_rules(config, kill);
+        Some(guarded)
+    }
+
+    /// Turns a connection of another node into one of the client whom it relays.
+    pub(super) fn pass_to_client(
+        &mut self,
+        from: Remote,
+        opening: Opening,
+        config: &ListenerConfig,
+        slot: Holding,
+        kill: CancellationToken,
+    ) {
+        (self.from, self.opening, self._slot) = (from, opening, slot);
+        (self.publish, self._counted) = (config.publish_budget(), config.counts.accept());
+        self.killed = WhenWoken::new(kill.clone().cancelled_owned());
+        self.follow_rules(config, kill);
+    }
+
+    fn follow_rules(&mut self, config: &ListenerConfig, kill: CancellationToken) {
+        let Some(rules) = &config.clients else {
+            return;
+        };
+        let (client, connected) = rules
+            .list
+            .connected(self.opening.protocol, self.from.address);
+        (self.client, self._connected) = (Some(client), Some(connected));
+        self._file = Some(rules.files.register(self.stream.as_raw_fd(), kill));
+        self.admission = Some(Arc::clone(&rules.admission));
+        let names = || Arc::clone(&rules.anonymous_names);
+        self.anonymous_names = self.opening.always_logs_in.then(names);
     }
 
     pub(super) fn socket(&self) -> &TcpStream {

@@ -7,6 +7,7 @@ mod guarded;
 mod opening;
 mod proxy;
 mod tcp_watch;
+pub(crate) mod tunnel;
 mod turn_away;
 
 use std::net::SocketAddr;
@@ -21,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::files::{ClientFiles, ListenerKind};
 use self::guarded::{Guarded, Remote};
+use self::tunnel::Relaying;
 use self::turn_away::turn_away;
 use crate::access::Login;
 use crate::clients::{Client, Clients};
@@ -32,6 +34,7 @@ pub use admin_socket::AdminSocket;
 pub use opening::{Accepted, Dismissal, Opening, PIPELINE_FIRST_BYTE, SlowReaders};
 pub use proxy::Proxies;
 pub use ticketrail_tls::{ClientProtocol, Coalescing};
+pub use tunnel::RelayedBody;
 
 /// The connections of a port, each ready for its protocol. Dropping this closes the port.
 pub type Incoming = BoxStream<'static, Accepted>;
@@ -52,6 +55,7 @@ pub struct Connection {
     pub protection: Protection,
     /// The connection's login.
     pub login: Login,
+    pub(crate) relaying: Relaying,
 }
 
 impl Connection {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::stream::{self, BoxStream, StreamExt};
 use ticketrail_broker::Source;
@@ -23,6 +24,7 @@ use tokio_util::either::Either;
 use super::files::ListenerKind;
 use super::guarded::Guarded;
 use super::proxy::StrayHeader;
+use super::tunnel::Relaying;
 use super::{Connection, Incoming, ListenerConfig};
 use crate::access::Login;
 use crate::limits;
@@ -108,11 +110,13 @@ pub struct Accepted {
     stream: Either<Stream<Guarded>, Cancellable<UnixStream>>,
     greeting: Option<Greeting>,
     /// The first bytes, if they were looked at and are not read yet.
-    peeked: Vec<u8>,
+    peeked: Bytes,
     /// `None` once the first bytes are known to be no PROXY header.
     stray_header: Option<StrayHeader>,
     connection: Arc<Connection>,
     is_pipeline: bool,
+    /// Set during a replay, which must end by then.
+    muted_until: Option<Pin<Box<Sleep>>>,
     _admin_slot: Option<OwnedSemaphorePermit>,
 }
 
@@ -283,6 +287,32 @@ fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertifica
     Login::new(source.with_certificate(names), is_node)
 }
 
+fn connection_of(
+    guarded: &mut Guarded,
+    protection: Protection,
+    shown: Option<ShownCertificate>,
+    mut relaying: Relaying,
+) -> Arc<Connection> {
+    (relaying.is_proxied, relaying.certificate) = (guarded.from.is_proxied, shown.clone());
+    let dismissal = guarded.opening.dismissal;
+    let connection = Arc::new(Connection {
+        from: Some(guarded.from.address),
+        to: guarded.to,
+        publish: guarded.publish.clone(),
+        client: guarded.client.clone(),
+        protection,
+        login: login(guarded, protection, shown),
+        relaying,
+    });
+    if let Some(client) = &connection.client {
+        client.opened(protection);
+        if dismissal != Dismissal::Announced {
+            guarded.also_ends_with(dismissed(Arc::clone(&connection), dismissal));
+        }
+    }
+    connection
+}
+
 impl Accepted {
     fn new(
         mut stream: Stream<Guarded>,
@@ -290,33 +320,48 @@ impl Accepted {
         shown: Option<ShownCertificate>,
         greeting: Option<Greeting>,
     ) -> Self {
-        let guarded = stream.get_ref();
-        let dismissal = guarded.opening.dismissal;
-        let connection = Arc::new(Connection {
-            from: Some(guarded.from.address),
-            to: guarded.to,
-            publish: guarded.publish.clone(),
-            client: guarded.client.clone(),
-            protection,
-            login: login(guarded, protection, shown),
-        });
-        if let Some(client) = &connection.client {
-            client.opened(protection);
-            if dismissal != Dismissal::Announced {
-                stream
-                    .get_mut()
-                    .also_ends_with(dismissed(Arc::clone(&connection), dismissal));
-            }
-        }
+        let connection = connection_of(stream.get_mut(), protection, shown, Relaying::default());
         Self {
             stream: Either::Left(stream),
             greeting,
-            peeked: Vec::new(),
+            peeked: Bytes::new(),
             stray_header: connection.client.as_ref().map(|_| StrayHeader::default()),
             connection,
             is_pipeline: false,
+            muted_until: None,
             _admin_slot: None,
         }
+    }
+
+    pub(super) fn guarded(&mut self) -> Option<&mut Guarded> {
+        match &mut self.stream {
+            Either::Left(stream) => Some(stream.get_mut()),
+            Either::Right(_) => None,
+        }
+    }
+
+    /// Gives a tunnel the connection of its client.
+    pub(super) fn reopen(
+        &mut self,
+        protection: Protection,
+        shown: Option<ShownCertificate>,
+        relaying: Relaying,
+    ) {
+        if let Some(guarded) = self.guarded() {
+            self.connection = connection_of(guarded, protection, shown, relaying);
+        }
+        (self.greeting, self.is_pipeline) = (None, false);
+    }
+
+    /// Lets the protocol read what its client has sent to a relay. The relay has answered that, so until [`Self::end_replay`], all that
+    /// is written is dropped, and nothing further is read.
+    pub(crate) fn replay(&mut self, sent: Bytes) {
+        self.muted_until = (!sent.is_empty()).then(|| Box::pin(sleep(limits::HANDSHAKE_WAIT_MAX)));
+        self.peeked = sent;
+    }
+
+    pub(crate) fn end_replay(&mut self) {
+        self.muted_until = None;
     }
 
     /// A connection to the admin socket.
@@ -328,10 +373,11 @@ impl Accepted {
         Self {
             stream: Either::Right(stream),
             greeting: None,
-            peeked: Vec::new(),
+            peeked: Bytes::new(),
             stray_header: None,
             connection: Arc::new(connection),
             is_pipeline: false,
+            muted_until: None,
             _admin_slot: Some(slot),
         }
     }
@@ -343,10 +389,12 @@ impl Accepted {
 
     /// Waits for the first bytes, and leaves them to be read.
     pub(crate) async fn peek(&mut self, count: usize) -> io::Result<&[u8]> {
-        let mut first = vec![0; count];
-        self.read_exact(&mut first).await?;
-        self.peeked = first;
-        Ok(&self.peeked)
+        if self.peeked.len() < count {
+            let mut first = vec![0; count];
+            self.read_exact(&mut first).await?;
+            self.peeked = first.into();
+        }
+        Ok(&self.peeked[..count])
     }
 
     /// Whether the client has closed its side, even if that lies behind bytes which are not read yet.
@@ -383,6 +431,12 @@ impl Accepted {
     }
 }
 
+impl Drop for Accepted {
+    fn drop(&mut self) {
+        self.connection.relaying.ended.cancel();
+    }
+}
+
 impl AsyncRead for Accepted {
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -391,8 +445,15 @@ impl AsyncRead for Accepted {
     ) -> Poll<io::Result<()>> {
         if !self.peeked.is_empty() {
             let count = self.peeked.len().min(buf.remaining());
-            buf.put_slice(self.peeked.drain(..count).as_slice());
+            buf.put_slice(&self.peeked.split_to(count));
+            if self.peeked.is_empty() {
+                self.peeked = Bytes::new();
+            }
             return Poll::Ready(Ok(()));
+        }
+        if let Some(deadline) = &mut self.muted_until {
+            let late = |()| Err(io::ErrorKind::TimedOut.into());
+            return deadline.as_mut().poll(cx).map(late);
         }
         if let Some(greeting) = &mut self.greeting
             && greeting.deadline.as_mut().poll(cx).is_ready()
@@ -401,6 +462,9 @@ impl AsyncRead for Accepted {
         }
         let before = buf.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(cx, buf);
+        if read.is_ready() && buf.filled().len() == before && buf.remaining() > 0 {
+            self.connection.relaying.ended.cancel();
+        }
         if let Err(error) = self.refuse_stray_header(&buf.filled()[before..]) {
             buf.set_filled(before);
             return Poll::Ready(Err(error));
@@ -423,6 +487,9 @@ impl AsyncWrite for Accepted {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        if self.muted_until.is_some() {
+            return Poll::Ready(Ok(bytes.len()));
+        }
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }
 
@@ -431,6 +498,9 @@ impl AsyncWrite for Accepted {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        if self.muted_until.is_some() {
+            return Poll::Ready(Ok(slices.iter().map(|it| it.len()).sum()));
+        }
         Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
     }
 

@@ -51,6 +51,7 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "ClusterService/GetCluster"
         | "ClusterService/WatchCluster"
         | "ClusterService/ListCaps"
+        | "ClusterService/ListShards"
         | "ClusterService/Backup" => CallKind::Read,
         // Calls that change something, and unknown methods, which are refused later.
         _ => CallKind::Topology,

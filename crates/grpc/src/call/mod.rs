@@ -4,14 +4,17 @@ mod counted;
 mod kind;
 mod metrics;
 mod need;
+pub(crate) mod relay;
 mod server;
 pub(crate) mod stream;
+mod subject;
 mod unread;
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use ticketrail_broker::{AuthorizedBroker, CallKind, Share};
 use ticketrail_core::NodeId;
@@ -186,6 +189,30 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
+        if self.layer.gateway.has_shards()
+            && let Some(rule) = subject::rule_of(request.uri().path())
+            && let Some(connection) = request.extensions().get::<Arc<Connection>>()
+        {
+            let (gateway, connection) = (Arc::clone(&self.layer.gateway), Arc::clone(connection));
+            let spare = self.clone();
+            let mut ready = std::mem::replace(self, spare);
+            let here = move |request| {
+                let answer = ready.admit(request);
+                answer.map(|it| it.unwrap_or_else(|_| refused(no_caller())))
+            };
+            return Box::pin(relay::route(gateway, connection, rule, request, here).map(Ok));
+        }
+        self.admit(request)
+    }
+}
+
+impl<S> CallService<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + 'static,
+    S::Future: Send + 'static,
+{
+    /// Passes a call through the gate of this node.
+    fn admit(&mut self, request: Request<Body>) -> Answering<S::Error> {
         let call = metrics::begin(&self.layer.gateway.calls, request.uri().path());
         let (parts, body) = request.into_parts();
         let (path, headers, arrival) = (parts.uri.path(), &parts.headers, Arrival::of(&parts));
@@ -223,13 +250,7 @@ where
             answer.await
         })
     }
-}
 
-impl<S> CallService<S>
-where
-    S: Service<Request<Body>, Response = Response<Body>>,
-    S::Future: Send + 'static,
-{
     /// Hands a call to its service, unless the gate has refused it.
     fn serve(
         &mut self,

@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ticketrail_broker::{Budget, CallKind, Share};
+use ticketrail_gateway::Served;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::timeout_at;
 
+use super::greeting::is_greeting;
 use super::input::Frame;
 use super::table::{Manner, Row, TABLE, apis};
 use super::{Close, Connection};
@@ -36,6 +38,9 @@ impl Connection {
             self.introduce();
         }
         let api = apis().find(|it| it.key == header.key);
+        if self.needs_route() && !is_greeting(header.key) {
+            Box::pin(self.route()).await?;
+        }
         let open = self
             .session
             .gateway
@@ -54,6 +59,40 @@ impl Connection {
         match self.session.is_outdated.load(Ordering::Relaxed) {
             true => Err(Close),
             false => self.answer_all().await,
+        }
+    }
+
+    pub(super) fn needs_route(&self) -> bool {
+        !self.input.is_admitted && self.session.gateway.has_shards()
+    }
+
+    /// Fails if another shard serves the connection from now on. Its Metadata names its own nodes, so the client then connects to those.
+    pub(super) async fn route(&mut self) -> Result<(), Close> {
+        self.answer_all().await?;
+        let (session, Some(credentials)) = (&self.session, self.login.credentials()) else {
+            return Ok(());
+        };
+        let call = ticketrail_gateway::Call::new("kafka", CallKind::Read, credentials);
+        let broker = match session.gateway.admit(&session.connection, &call).await {
+            Ok(admitted) => admitted.broker,
+            // The call itself is refused in the same way, and tells its client.
+            Err(it) if matches!(it.reason(), Reason::NotLoggedIn | Reason::TlsRequired) => {
+                return Ok(());
+            }
+            Err(_) => return Err(Close),
+        };
+        let namespace = broker
+            .caller()
+            .namespace_or(&session.port.settings.namespace);
+        let (reader, writer) = (&mut self.input.reader, &mut self.output.writer);
+        match session
+            .gateway
+            .hand_over(reader, Some(writer), namespace)
+            .await
+            .map_err(noticed)
+        {
+            Ok(Served::Here) => Ok(()),
+            Ok(Served::Elsewhere) | Err(_) => Err(Close),
         }
     }
 

@@ -18,6 +18,15 @@ use crate::wire::{
     Writer,
 };
 
+pub(super) fn is_greeting(key: i16) -> bool {
+    let all = [
+        ApiVersionsRequest::API,
+        SaslHandshakeRequest::API,
+        SaslAuthenticateRequest::API,
+    ];
+    all.iter().any(|api| api.key == key)
+}
+
 impl Connection {
     pub(super) async fn greet(&mut self, header: &Header, open: OpenCall) -> Result<(), Close> {
         match header.key {

@@ -164,7 +164,12 @@ impl Connection {
                 () = &mut drains => return Ok(()),
                 frame = self.input.next(), if reads => match frame {
                     Ok(frame) => self.take(frame).await?,
-                    Err(NoFrame::NeedsAdmission) => drop(self.admit("kafka", CallKind::Read, 0).await.map_err(|_| Close)?),
+                    Err(NoFrame::NeedsAdmission) => {
+                        if self.needs_route() {
+                            Box::pin(self.route()).await?;
+                        }
+                        self.admit("kafka", CallKind::Read, 0).await.map_err(|_| Close)?;
+                    }
                     Err(NoFrame::Oversized(length)) => self.refuse_oversized(length).await?,
                     Err(NoFrame::Ended) => return Ok(()),
                 },

@@ -423,6 +423,14 @@ pub fn reason_of(status: &Status) -> Option<Reason> {
         .flatten()
 }
 
+/// The same refusal without the other nodes that it suggests; `None` if it suggests none.
+#[must_use]
+pub fn without_nodes(status: &Status) -> Option<Problem> {
+    status.get_details_error_info()?.metadata.get("nodes")?;
+    let problem = Problem::new(reason_of(status)?, status.message());
+    Some(problem.retry_after(retry_after_of(status).unwrap_or_default()))
+}
+
 /// How long the server asks to wait before a retry.
 #[must_use]
 pub fn retry_after_of(status: &Status) -> Option<Duration> {

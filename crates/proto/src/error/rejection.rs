@@ -29,6 +29,10 @@ impl From<&Rejection> for Problem {
                 format!("the state machine is at version {current} already; it never goes back"),
             )
             .with("current_version", current),
+            Rejection::InvalidField { field: "placement", .. } => Problem::new(
+                Reason::NoLeader,
+                "this namespace belongs to another shard, or is being deleted; try again",
+            ),
             Rejection::InvalidField { field: field @ "producer.epoch", must } => {
                 Problem::field_must(*field, format!("{must}. {AFTER_A_RESTORE}"))
             }

@@ -73,6 +73,8 @@ const PACK: u8 = 64;
 const POINT: u8 = 65;
 const RETIRED: u8 = 66;
 const PAGE: u8 = 67;
+const CATALOG: u8 = 68;
+const PLACEMENT: u8 = 69;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -159,6 +161,8 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::Policies(namespace) => named(POLICIES, &[namespace]),
         RowKey::GapSpans(stream, offset) => numbers(GAP_SPANS, &[stream.0, offset.0]),
         RowKey::Archive => vec![ARCHIVE],
+        RowKey::Catalog => vec![CATALOG],
+        RowKey::Placement(namespace) => named(PLACEMENT, &[namespace]),
         RowKey::Pack(index) => numbers(PACK, &[*index]),
         RowKey::Point(index) => numbers(POINT, &[*index]),
         RowKey::Retired(key) => numbers(RETIRED, &[key.0]),
@@ -194,6 +198,11 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
         NAMESPACE => {
             let name = std::str::from_utf8(std::mem::take(rest)).map_err(|_| BAD)?;
             RowKey::Namespace(name.to_owned())
+        }
+        CATALOG => RowKey::Catalog,
+        PLACEMENT => {
+            let [namespace] = names(rest).ok_or(BAD)?;
+            RowKey::Placement(namespace.to_owned())
         }
         POLICIES => {
             let [namespace] = names(rest).ok_or(BAD)?;

@@ -11,6 +11,7 @@ mod repeats;
 mod rows;
 mod schedules;
 mod settings;
+mod shards;
 mod statuses;
 mod streams;
 mod tls;
@@ -519,6 +520,6 @@ fn cluster() -> impl Strategy<Value = Command> {
             })
         }),
         any::<u64>().prop_map(|node| Command::RetireNode(RetireNode { node: NodeId(node) })),
-        prop_oneof![tls::command(), archive::command()],
+        prop_oneof![tls::command(), archive::command(), shards::command()],
     ]
 }

@@ -18,6 +18,7 @@ mod released;
 mod routing;
 mod rows;
 mod schedules;
+mod shards;
 mod statuses;
 mod streams;
 mod times;
@@ -178,6 +179,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(transactions::commands());
     all.extend(tls::commands());
     all.extend(archive::commands());
+    all.extend(shards::commands());
     all.extend(pages::commands());
     all.extend(users::commands());
     all.extend(rabbitmq::commands());

@@ -8,6 +8,7 @@ mod input;
 mod link;
 mod merge;
 mod presence;
+mod routing;
 mod searching;
 mod socket;
 mod transaction;
@@ -25,6 +26,7 @@ use ticketrail_proto::error::Reason;
 use self::batch::{Batch, Pending};
 use self::link::Link;
 use self::presence::{Presence, Pulse};
+use self::routing::Routed;
 use self::socket::Socket;
 use self::transaction::Transaction;
 use crate::commands::{COMMANDS, Change, Command, Control, Plan, hello_reply};
@@ -92,6 +94,7 @@ struct Connection {
     session: Session,
     batch: Batch,
     transaction: Option<Transaction>,
+    route: Routed,
 }
 
 impl Connection {
@@ -109,6 +112,7 @@ impl Connection {
             socket: Socket::new(accepted, gateway, presence),
             batch: Batch::default(),
             transaction: None,
+            route: Routed::NotYet,
         }
     }
 
@@ -137,8 +141,11 @@ impl Connection {
             } else if !self.batch.is_empty() {
                 self.flush().await?;
             } else if self.socket.input.needs_permission() {
-                let admitted = self.link.admit().await;
-                self.socket.input.permit(admitted.map(drop));
+                let admitted = match self.needs_route() {
+                    true => self.route().boxed().await,
+                    false => self.link.admit().await.map(drop),
+                };
+                self.socket.input.permit(admitted);
             } else {
                 self.socket.wait_for_input().await?;
             }
@@ -171,6 +178,12 @@ impl Connection {
         {
             plan = Err(problem.into());
         }
+        if self.needs_route() && plan.as_ref().is_ok_and(routing::uses_database) {
+            plan = match self.route().boxed().await {
+                Err(error) if error.ends_connection() => return Err(error),
+                routed => routed.and(plan),
+            };
+        }
         if pending.reservation.is_some() && matches!(plan, Ok(Plan::Wait(_) | Plan::After(..))) {
             plan = self.hold(&mut pending).and(plan);
         }
@@ -193,7 +206,10 @@ impl Connection {
                 Plan::Wait(wait) => return self.block(*wait).await,
                 Plan::Search(search) => return self.search(search).await,
                 Plan::Scan(scan) => return self.scan(scan).await,
-                Plan::Flush(databases) => return self.delete_all(databases).await,
+                Plan::Flush(databases) => {
+                    self.check_all_here(&databases).await?;
+                    return self.delete_all(databases).await;
+                }
                 Plan::Change(change) => return self.change(*change).await,
                 Plan::Control(_) => return Err(Error::WRONG_ANSWER),
             }
@@ -209,6 +225,7 @@ impl Connection {
         if change.only_names() {
             return Ok(Reply::OK);
         }
+        self.route.doubt();
         match change.login {
             Some(login) => self.link.log_in(login).await.map_err(wrong_password)?,
             None => drop(self.link.admit().await?),
@@ -225,6 +242,7 @@ impl Connection {
 
     fn select(&mut self, database: u8) {
         self.session.database = database;
+        self.route.doubt();
         self.link.database = self.session.settings.database(database);
     }
 

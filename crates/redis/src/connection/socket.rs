@@ -8,10 +8,10 @@ use std::task::{Context, Poll};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::WhenWoken;
-use ticketrail_gateway::Gateway;
 use ticketrail_gateway::connection::{self, Writer};
 use ticketrail_gateway::limits::request_bytes_max;
 use ticketrail_gateway::listen::Accepted;
+use ticketrail_gateway::{Gateway, Served};
 
 use super::input::{End, Input};
 use super::presence::Presence;
@@ -137,6 +137,15 @@ impl Socket {
             self.make_room().await?;
         }
         self.make_room().await
+    }
+
+    pub(super) async fn hand_over(
+        &mut self,
+        gateway: &Arc<Gateway>,
+        namespace: &str,
+    ) -> Result<Served, Error> {
+        let (reader, writer) = (&mut self.input.reader, &mut self.writer);
+        Ok(gateway.hand_over(reader, Some(writer), namespace).await?)
     }
 
     /// Writes the last replies, and closes.

@@ -34,6 +34,9 @@ pub struct RawConfig {
     pub join: Option<String>,
     /// With `join`, the node replicates but never votes (default `false`).
     pub learner: Option<bool>,
+    /// The name of [the shard](scaling.md) that this node founds or joins, unless that is `main`. It serves no client until `shard create`
+    /// has added the shard to a cluster (default none).
+    pub shard: Option<String>,
     /// Accepts a rolled-back disk, and fetches the missing entries before voting (default `false`).
     pub catch_up: Option<bool>,
     /// After a reboot, the node waits for absent voters to verify its disk. `true` skips the wait. `false` waits indefinitely,

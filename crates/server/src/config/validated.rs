@@ -6,6 +6,7 @@ use thiserror::Error;
 use ticketrail_broker::{MessageLimits, Namespace};
 use ticketrail_core::NodeId;
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
+use ticketrail_core::shard::MAIN;
 use ticketrail_gateway::cluster::is_address;
 use ticketrail_gateway::listen::Proxies;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
@@ -58,6 +59,8 @@ pub struct ServerConfig {
     pub cluster_id: Option<u128>,
     /// How the node enters a cluster if its data folder is empty.
     pub join_mode: JoinMode,
+    /// The name of its shard, unless that is `main`.
+    pub shard: Option<String>,
     /// Where others reach this node.
     pub address: PeerAddress,
     /// How long this node waits for a silent leader before an election.
@@ -162,6 +165,14 @@ pub enum ConfigError {
     },
 }
 
+fn shard_name(name: String) -> Result<String, ConfigError> {
+    let must = "a name of 1 to 255 bytes that does not begin with `tr.`";
+    match ticketrail_broker::Namespace::to_create(&name) {
+        Ok(_) => Ok(name),
+        Err(_) => Err(invalid("shard", must, name)),
+    }
+}
+
 impl RawConfig {
     /// The addresses that this node advertises. Those of a joining node must be reachable; those of a first member must match `bootstrap`.
     fn reached_at(
@@ -242,6 +253,11 @@ impl RawConfig {
             reflection: self.reflection.unwrap_or(true),
             cluster_id,
             join_mode,
+            shard: self
+                .shard
+                .filter(|it| it != MAIN)
+                .map(shard_name)
+                .transpose()?,
             address,
             election_timeout: milliseconds(
                 "election_timeout_ms",
@@ -595,6 +611,7 @@ mod tests {
                 "`kafka.proxy_protocol_from` must be",
             ),
             (|w| w.learner = Some(true), "`join` is missing"),
+            (|w| w.shard = Some(String::new()), "`shard` must be"),
             (
                 |w| w.log.format = Some("xml".into()),
                 "`log.format` must be `text` or `json`",

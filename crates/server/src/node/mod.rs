@@ -7,6 +7,7 @@ mod status;
 mod tls;
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::{Arc, Mutex};
 
 use futures::future::BoxFuture;
@@ -15,7 +16,7 @@ use ticketrail_broker::{
 };
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_gateway::clients::Clients;
-use ticketrail_gateway::cluster::{ClientKey, ClusterControl, MemberChange, PortReport};
+use ticketrail_gateway::cluster::{ClientKey, ClusterControl, MemberChange, PortReport, Tunnel};
 use ticketrail_gateway::tls::{Encryption, Protection};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::peer::{ConnectionQuery, ConnectionReport};
@@ -99,6 +100,10 @@ impl ClusterControl for Node {
         client: Option<ClientKey>,
     ) -> BoxFuture<'_, Option<PortReport>> {
         Box::pin(self.peers.port_report(node, protocol, client))
+    }
+
+    fn dial_tunnel<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Tunnel>>> {
+        Box::pin(self.peers.dial_tunnel(address))
     }
 
     fn backup_sent(&self) {

@@ -164,7 +164,7 @@ impl Peers {
 }
 
 /// Converts the status of a forwarded member change. A refusal keeps the leader's message and details.
-fn problem_in(status: &Status) -> Problem {
+pub(super) fn problem_in(status: &Status) -> Problem {
     let by_code = match status.code() {
         // This status is not from the leader: the connection broke, before or after the change was made.
         Code::Unavailable | Code::Unknown | Code::Cancelled if status.details().is_empty() => {

@@ -294,6 +294,14 @@ impl PeerService for PeerEndpoint {
         ))
     }
 
+    async fn ask_shard(
+        &self,
+        request: Request<peer::AskShardRequest>,
+    ) -> Answer<peer::AskShardResponse> {
+        let answer = self.broker.answer_shard(request.into_inner()).await?;
+        Ok(Response::new(answer))
+    }
+
     async fn check_archive(
         &self,
         request: Request<peer::CheckArchiveRequest>,

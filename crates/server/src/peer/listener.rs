@@ -104,8 +104,12 @@ impl Demultiplexer {
 }
 
 async fn serve_pipeline(endpoint: PeerEndpoint, mut connection: Accepted) -> io::Result<()> {
-    connection.pipeline().map_or(Ok(()), wire::set_keepalive)?;
-    match Kind::accept(&mut connection).await? {
+    let kind = Kind::accept(&mut connection).await?;
+    if let Some(socket) = connection.pipeline().filter(|_| kind != Kind::Tunnel) {
+        wire::set_keepalive(socket)?;
+    }
+    match kind {
+        Kind::Tunnel => endpoint.gateway.accept_tunnel(connection).await,
         Kind::Entries => endpoint.append(connection).await,
         Kind::Forwards => endpoint.take_forwards(connection).await,
     }

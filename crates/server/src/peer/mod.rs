@@ -3,7 +3,7 @@
 //! [`Peers`] is the client side: it is the replica's [`ticketrail_raft::Transport`] and the broker's [`ticketrail_broker::Link`].
 //! [`PeerEndpoint`] is the server side. Ordered traffic (log entries, forwarded commands) uses a [`pipeline`], which is a dedicated
 //! connection; all other traffic uses gRPC. Requests that are not part of Raft are in `ask`, `answer`, `workers`, `connections`,
-//! `ports` and `tls`. `dial` opens every connection. The [`JoinBarrier`] keeps a node with an empty disk out of Raft until it is admitted.
+//! `ports`, `shards` and `tls`. `dial` opens every connection. The [`JoinBarrier`] keeps a node with an empty disk out of Raft until it is admitted.
 
 mod answer;
 mod archive;
@@ -21,6 +21,7 @@ mod peers;
 mod pipeline;
 mod ports;
 mod reach;
+mod shards;
 mod tls;
 mod wire;
 mod workers;

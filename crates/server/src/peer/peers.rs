@@ -10,11 +10,11 @@ use ticketrail_broker::{Broker, Forward, Link, LinkError, PeerProcess, Urgency, 
 use ticketrail_core::{BootId, DiskId, NodeId};
 use ticketrail_gateway::runtime::LogThrottles;
 use ticketrail_gateway::tls::Encryption;
-use ticketrail_proto::error::{Reason, reason_of};
+use ticketrail_proto::error::{Problem, Reason, reason_of};
 use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
 use ticketrail_proto::peer::{
-    AppendEntriesRequest, AppendEntriesResponse, ForwardRequest, ForwardResponse, Header,
-    forward_response,
+    AppendEntriesRequest, AppendEntriesResponse, AskShardRequest, AskShardResponse, ForwardRequest,
+    ForwardResponse, Header, forward_response,
 };
 use ticketrail_raft::{Member, PeerRequest, PeerResponse, Transport, TransportError};
 use tokio::net::TcpStream;
@@ -27,6 +27,7 @@ use super::header::LocalNode;
 use super::join_barrier::JoinBarrier;
 use super::pause::Pause;
 use super::pipeline::{PeerPipeline, PipelineError, describe};
+use super::shards::ShardClients;
 use super::wire::Kind;
 use crate::limits;
 
@@ -47,6 +48,7 @@ struct Shared {
     /// Where this node serves its metrics, for those who ask.
     metrics_address: Option<String>,
     encryption: Encryption,
+    other_shards: ShardClients,
 }
 
 /// The connections to one peer.
@@ -87,6 +89,7 @@ impl Peers {
             strangers: LogThrottles::default(),
             metrics_address,
             encryption,
+            other_shards: ShardClients::default(),
         }))
     }
 
@@ -459,6 +462,14 @@ fn pipeline_error(target: NodeId, error: PipelineError) -> TransportError {
 }
 
 impl Link for Peers {
+    fn ask_shard(
+        &self,
+        address: &str,
+        request: AskShardRequest,
+    ) -> BoxFuture<'static, Result<AskShardResponse, Problem>> {
+        self.0.other_shards.ask(self, address, request)
+    }
+
     fn reach(&self, leader: NodeId) -> BoxFuture<'static, Result<u64, String>> {
         let peers = self.clone();
         async move { peers.try_ways_to(leader).await }.boxed()

@@ -30,6 +30,8 @@ pub(super) enum Kind {
     Entries = 1,
     /// `ForwardRequest`, answered in order by `ForwardResponse`.
     Forwards = 2,
+    /// `TunnelRequest` and `TunnelResponse`, then the bytes of a relayed client.
+    Tunnel = 3,
 }
 
 impl Kind {
@@ -45,7 +47,7 @@ impl Kind {
     ) -> io::Result<Self> {
         let mut opening = [0; 8];
         stream.read_exact(&mut opening).await?;
-        let kinds = [Self::Entries, Self::Forwards];
+        let kinds = [Self::Entries, Self::Forwards, Self::Tunnel];
         let kind = kinds.into_iter().find(|kind| kind.opening() == opening);
         let kind = kind.ok_or_else(|| invalid("not the opening of a pipeline"))?;
         stream.write_all(&opening).await?;
@@ -56,8 +58,15 @@ impl Kind {
 
 /// Opens a pipeline to a peer. An error means that nobody serves it.
 pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
-    let mut stream = dialer.dial(NodeProtocol::Pipeline).await?;
+    let stream = dial(dialer, kind).await?;
     set_keepalive(stream.get_ref().get_ref())?;
+    Ok(stream)
+}
+
+/// Like [`open`], without a limit on unread data: the client of a tunnel may pause for long.
+pub(super) async fn dial(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
+    let mut stream = dialer.dial(NodeProtocol::Pipeline).await?;
+    probe_when_idle(stream.get_ref().get_ref())?;
     stream.write_all(&kind.opening()).await?;
     stream.flush().await?;
     let mut repeated = [0; 8];
@@ -70,15 +79,18 @@ pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
 
 /// Enables TCP keep-alive, so that the connection closes if the other machine silently disappears. gRPC uses HTTP/2 pings for that.
 pub(super) fn set_keepalive(stream: &TcpStream) -> io::Result<()> {
-    let socket = SockRef::from(stream);
+    probe_when_idle(stream)?;
+    // Also covers data in flight, where keep-alive alone would wait for the kernel's retries.
+    #[cfg(target_os = "linux")]
+    SockRef::from(stream).set_tcp_user_timeout(Some(2 * limits::PEER_KEEPALIVE))?;
+    Ok(())
+}
+
+fn probe_when_idle(stream: &TcpStream) -> io::Result<()> {
     let keepalive = TcpKeepalive::new()
         .with_time(limits::PEER_KEEPALIVE)
         .with_interval(limits::PEER_KEEPALIVE);
-    socket.set_tcp_keepalive(&keepalive)?;
-    // Also covers data in flight, where keep-alive alone would wait for the kernel's retries.
-    #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(2 * limits::PEER_KEEPALIVE))?;
-    Ok(())
+    SockRef::from(stream).set_tcp_keepalive(&keepalive)
 }
 
 /// The incoming messages of a pipeline.

@@ -42,7 +42,7 @@ impl PortNamespaces {
             {
                 sleep(limits::ENTER_AGAIN).await;
             }
-            if !replica.with_state(|state| state.has_namespace(&namespace)) {
+            if replica.with_state(|state| state.placement(&namespace).is_none()) {
                 tracing::warn!(
                     setting,
                     namespace,

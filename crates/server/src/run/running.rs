@@ -164,6 +164,7 @@ impl Running {
             boot: me.boot,
             disk: folders.disk_id(),
             cluster_id,
+            shard: config.shard.clone(),
             state_version: STATE_VERSION,
             voters: first_members.len(),
             first_admin: config.users.first_admin,

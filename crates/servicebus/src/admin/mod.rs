@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use http::{Method, StatusCode, header};
 use percent_encoding::percent_decode_str;
 use ticketrail_azure::{Kind, SUBSCRIPTIONS, path_of};
-use ticketrail_broker::{AuthorizedBroker, CallKind, Namespace};
+use ticketrail_broker::{AuthorizedBroker, CallKind, Namespace, Subject};
 use ticketrail_destinations::{Connect, Port};
 use ticketrail_gateway::http::{self as server, Handler, NoBody, RequestBody, Response};
 use ticketrail_gateway::listen::{Incoming, Opening};
@@ -84,6 +84,12 @@ struct Request<'a> {
     base: String,
 }
 
+enum Answer {
+    Own(StatusCode, String),
+    /// From the shard of the namespace.
+    Relayed(Response),
+}
+
 impl Handler for Peer {
     fn answer(&self, request: http::Request<RequestBody>) -> BoxFuture<'_, Response> {
         Box::pin(async move {
@@ -95,6 +101,11 @@ impl Handler for Peer {
             let call = self.0.gateway.calls.begin(&self.0.method(method));
             let answer = self.serve(request, method).await;
             call.end(answer.as_ref().err().map(|it| &it.problem));
+            let answer = match answer {
+                Ok(Answer::Relayed(response)) => return response,
+                Ok(Answer::Own(status, body)) => Ok((status, body)),
+                Err(failure) => Err(failure),
+            };
             let (status, body) = answer.unwrap_or_else(|failure| {
                 let (status, text) = (failure.condition.1, failure.error().description);
                 let inside =
@@ -119,11 +130,7 @@ impl Handler for Peer {
 }
 
 impl Peer {
-    async fn serve(
-        &self,
-        request: http::Request<RequestBody>,
-        method: &str,
-    ) -> Result<(StatusCode, String)> {
+    async fn serve(&self, request: http::Request<RequestBody>, method: &str) -> Result<Answer> {
         let (port, (head, body)) = (&self.0, request.into_parts());
         let given = percent_decode_str(head.uri.path().trim_matches('/')).decode_utf8_lossy();
         // A signature would be checked against what follows it.
@@ -137,7 +144,10 @@ impl Peer {
             && !head.headers.contains_key(header::AUTHORIZATION)
         {
             port.gateway.admit_work(Route::Quorum)?;
-            return Ok((StatusCode::OK, r#"{"status":"healthy"}"#.to_owned()));
+            return Ok(Answer::Own(
+                StatusCode::OK,
+                r#"{"status":"healthy"}"#.to_owned(),
+            ));
         }
         if path == "$servicebus/websocket" {
             return Err(unsupported(
@@ -173,6 +183,15 @@ impl Peer {
         };
         let broker = access.admit(method, kind).await?.broker;
         let port = &port.for_caller(broker.caller());
+        let (gateway, subject) = (&port.gateway, Subject::Namespace(&port.namespace));
+        if gateway.has_shards()
+            && let Some(shard) = gateway
+                .locate(&port.connection, subject, deadline())
+                .await?
+        {
+            let relayed = server::relay(gateway, &port.connection, shard, &head, body);
+            return Ok(Answer::Relayed(relayed.await?));
+        }
         let request = Request {
             broker,
             namespace: Namespace::new(&port.namespace)?,
@@ -183,7 +202,7 @@ impl Peer {
             base: format!("{scheme}://{host}"),
         };
         let (entity, rule) = split_rule(&path);
-        match head.method {
+        let answer: Result<_> = match head.method {
             Method::GET => Ok((
                 StatusCode::OK,
                 request
@@ -274,7 +293,8 @@ impl Peer {
                 Ok((StatusCode::OK, String::new()))
             }
             _ => Err(unsupported("sending and receiving over HTTP", "use AMQP")),
-        }
+        };
+        answer.map(|(status, text)| Answer::Own(status, text))
     }
 }
 

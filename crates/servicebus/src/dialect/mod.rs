@@ -55,6 +55,12 @@ struct ServiceBus {
     /// Whether the gate has let a sender in, with whatever login.
     has_sender: bool,
     is_ending: bool,
+    /// Whether this shard is known to have the connection's namespace.
+    is_routed: bool,
+    /// The first token, whose answer waits for that.
+    unrouted: Option<Done>,
+    /// Whether it has answered a token, or has had a link for anything else.
+    has_served: bool,
 }
 
 enum Link {
@@ -90,6 +96,9 @@ impl ServiceBus {
             sending_bytes: 0,
             has_sender: false,
             is_ending: false,
+            is_routed: false,
+            unrouted: None,
+            has_served: false,
         }
     }
 
@@ -293,6 +302,10 @@ impl ServiceBus {
             .for_each(|(id, failure)| self.end(id, Some(failure), endpoint, out));
     }
 
+    fn may_tell_grants(&self) -> bool {
+        self.is_routed || self.is_ending || !self.logins.port.gateway.has_shards()
+    }
+
     fn tell(&mut self, done: Done, endpoint: &mut Endpoint, out: &mut BytesMut) {
         match done {
             Done::Settled(all) => all
@@ -302,6 +315,7 @@ impl ServiceBus {
                 requests::answer((to, id), false, answer, endpoint, out)
             }
             Done::Granted(to, id, grant) => {
+                self.has_served = true;
                 let answer = grant
                     .and_then(|(grant, caller)| self.logins.add(grant, caller))
                     .map(|()| Some(Map::default()));
@@ -379,10 +393,12 @@ impl Dialect for ServiceBus {
         self.is_spoken |= address == CBS;
         let is_plain =
             !address.contains("://") && node.is_some_and(|it| it.capabilities.is_empty());
-        self.is_spoken
+        let is_claimed = self.is_spoken
             || has_session
             || address.ends_with("/$management")
-            || is_plain && self.is_entity(&scope(address))
+            || is_plain && self.is_entity(&scope(address));
+        self.has_served |= is_claimed && address != CBS;
+        is_claimed
     }
 
     fn take(&mut self, id: LinkId, event: Event, endpoint: &mut Endpoint, out: &mut BytesMut) {
@@ -465,10 +481,21 @@ impl Dialect for ServiceBus {
         if has_room && out.len() > start {
             cx.waker().wake_by_ref();
         }
-        while let Some(done) = self.work.poll(has_room || self.is_ending, cx) {
-            self.tell(done, endpoint, out);
+        while self.unrouted.is_none() || self.may_tell_grants() {
+            let held = self.unrouted.take();
+            match held.or_else(|| self.work.poll(has_room || self.is_ending, cx)) {
+                Some(done @ Done::Granted(.., Ok(_))) if !self.may_tell_grants() => {
+                    self.unrouted = Some(done);
+                }
+                Some(done) => self.tell(done, endpoint, out),
+                None => break,
+            }
         }
         Ok(())
+    }
+
+    fn stay_here(&mut self) {
+        self.is_routed = true;
     }
 
     fn load(&self) -> Load {
@@ -477,6 +504,8 @@ impl Dialect for ServiceBus {
             working_bytes,
             is_busy: working_bytes > 0,
             is_logged_in: self.logins.has_tokens() || self.has_sender,
+            has_served: self.has_served,
+            awaits_route: self.unrouted.is_some() && !self.is_routed,
             ..Load::default()
         }
     }

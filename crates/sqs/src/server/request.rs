@@ -1,14 +1,17 @@
 //! The steps of a request: read it, find its operation, admit it, run it, and count it.
 
+use bytes::Bytes;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderValue, Method};
-use ticketrail_broker::{CallBudgets, CallKind, Credentials};
-use ticketrail_gateway::Call;
-use ticketrail_gateway::http::{NoBody, RequestBody, Response, is_from_web_page, read_body};
+use ticketrail_broker::{CallBudgets, CallKind, Credentials, Subject};
+use ticketrail_gateway::http::{
+    NoBody, RequestBody, Response, WholeBody, is_from_web_page, read_body, relay,
+};
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::runtime::patiently_for;
+use ticketrail_gateway::{Call, Route};
 use ticketrail_proto::error::Reason;
 use tokio::time::{Instant, sleep};
 
@@ -53,7 +56,11 @@ pub(super) async fn answer(peer: &Peer, request: http::Request<RequestBody>) -> 
         service: Service::Sqs,
         counted: None,
     };
-    let mut result = request.serve(incoming).await;
+    let mut result = match request.serve(incoming).await {
+        Ok(Answer::Relayed(response)) => return response,
+        Ok(Answer::Own(writer)) => Ok(writer),
+        Err(error) => Err(error),
+    };
 
     let mut counted = request
         .counted
@@ -75,6 +82,12 @@ pub(super) async fn answer(peer: &Peer, request: http::Request<RequestBody>) -> 
     response
 }
 
+enum Answer {
+    Own(Writer),
+    /// From the shard of the namespace.
+    Relayed(Response),
+}
+
 struct Request<'a> {
     peer: &'a Peer,
     head: &'a Parts,
@@ -85,7 +98,7 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
-    async fn serve(&mut self, incoming: RequestBody) -> Result<Writer> {
+    async fn serve(&mut self, incoming: RequestBody) -> Result<Answer> {
         let (peer, head) = (self.peer, self.head);
         let target = head
             .headers
@@ -114,10 +127,6 @@ impl Request<'_> {
             }
         };
         let arrived = Instant::now();
-        let budgets = CallBudgets::new(admission, operation.kind, Some(&peer.connection.publish));
-        let take = |_| std::future::ready(budgets.try_take(body.len()));
-        let _share = patiently_for(PATIENCE, take).await?;
-        drop(arriving);
         let stopping = &peer.port.gateway.stopping;
         let login = peer.signatures.check(&peer.port.gateway, head, &body);
         if matches!(login.credentials(), Credentials::None) && is_from_web_page(&head.headers) {
@@ -125,6 +134,15 @@ impl Request<'_> {
                 "A request from a web page needs an access key or a token of this cluster.";
             return Err(Error::new(Kind::ACCESS_DENIED, message));
         }
+        if peer.port.gateway.has_shards()
+            && let Some(response) = Box::pin(self.relay(operation, &login, &body)).await?
+        {
+            return Ok(Answer::Relayed(response));
+        }
+        let budgets = CallBudgets::new(admission, operation.kind, Some(&peer.connection.publish));
+        let take = |_| std::future::ready(budgets.try_take(body.len()));
+        let _share = patiently_for(PATIENCE, take).await?;
+        drop(arriving);
         loop {
             match self.run(operation, params, &login, arrived).await {
                 // The step that failed has had no effect.
@@ -132,10 +150,38 @@ impl Request<'_> {
                     if matches!(error.reason(), Reason::NoLeader | Reason::Overloaded)
                         && arrived.elapsed() < PATIENCE
                         && !stopping.is_refusing() => {}
-                result => return result,
+                result => return result.map(Answer::Own),
             }
             sleep(RETRY_AFTER).await;
         }
+    }
+
+    /// Lets the shard of the caller's namespace answer, if that is another.
+    async fn relay(
+        &self,
+        operation: &Operation,
+        login: &Login<'_>,
+        body: &Bytes,
+    ) -> Result<Option<Response>> {
+        let (port, connection) = (&*self.peer.port, &*self.peer.connection);
+        let call = Call {
+            route: Route::Local,
+            ..Call::new(operation.method, CallKind::Read, login.credentials())
+        };
+        let admitted = patiently_for(PATIENCE, |_| port.gateway.admit(connection, &call)).await;
+        let broker = admitted.map_err(|problem| login.refusal(problem))?.broker;
+        let namespace = broker.caller().namespace_or(&port.settings.namespace);
+        let (gateway, subject) = (&*port.gateway, Subject::Namespace(namespace));
+        let attempt = |deadline| async move {
+            let Some(shard) = gateway.locate(connection, subject, deadline).await? else {
+                return Ok(None);
+            };
+            let body = WholeBody::new(body.clone());
+            relay(gateway, connection, shard, self.head, body)
+                .await
+                .map(Some)
+        };
+        Ok(patiently_for(PATIENCE, attempt).await?)
     }
 
     fn begin(&mut self, action: &str) -> Result<&'static Operation> {

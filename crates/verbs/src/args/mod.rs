@@ -32,6 +32,7 @@ mod publish;
 mod queue;
 mod route;
 mod schedule;
+mod shard;
 mod single;
 mod status;
 mod stream;
@@ -87,6 +88,7 @@ pub(crate) use publish::{NameMustBe, Publish};
 pub(crate) use queue::{Peek, Queue, State};
 pub(crate) use route::{Explain, Route};
 pub(crate) use schedule::{Schedule, ScheduleFlags};
+pub(crate) use shard::Shard;
 pub(crate) use single::{Message, Search, WhichMessages};
 pub(crate) use status::{OneMessage, Progress, Status, Waiting};
 pub(crate) use stream::{Group, GroupName, InGroup, Read, Seek, Stream};
@@ -201,6 +203,9 @@ pub(crate) enum Verb {
     Console(Console),
     Backup(Backup),
     Restore(Restore),
+    /// Add groups of nodes that own namespaces, for more throughput and capacity
+    #[command(subcommand)]
+    Shard(Shard),
     /// Keep a continuous backup and the old messages of streams in object storage
     #[command(subcommand)]
     Archive(Archive),

@@ -11,6 +11,9 @@ pub(crate) enum Namespace {
     Create {
         /// The name
         name: String,
+        /// The shard that is to own it, for good [default: main]
+        #[arg(long, value_name = "NAME")]
+        shard: Option<String>,
         #[command(flatten)]
         labels: LabelOptions,
     },

@@ -16,6 +16,9 @@ pub(crate) struct Dev {
     /// The number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub(crate) nodes: u16,
+    /// The number of shards, each with that many nodes; at most 9 nodes in all. They are called main, shard-2, ...
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
+    pub(crate) shards: u16,
     /// The first port. Node i serves clients on this port + i - 1, other nodes on this port + 100 + i - 1, and metrics on this
     /// port + 200 + i - 1. The console is on this port + 90
     #[arg(long, default_value_t = Dev::BASE_PORT, value_parser = clap::value_parser!(u16).range(1024..=65_300))]
@@ -42,6 +45,11 @@ pub(crate) struct Dev {
 impl Dev {
     /// The base port at which commands find the cluster without any setting.
     pub(crate) const BASE_PORT: u16 = 7400;
+
+    /// The nodes of all shards.
+    pub(crate) fn all_nodes(&self) -> u16 {
+        self.nodes * self.shards
+    }
 }
 
 /// Run one node of a cluster.
@@ -87,6 +95,9 @@ pub struct Serve {
     #[arg(long, env = "TICKETRAIL_LEARNER")]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub learner: bool,
+    /// The name of the shard that this node founds or joins, for `shard create` [default: main]
+    #[arg(long, env = "TICKETRAIL_SHARD", value_name = "NAME")]
+    pub shard: Option<String>,
     /// If the disk was rolled back to an older state, fetch the missing data from the other nodes
     #[arg(long, env = "TICKETRAIL_CATCH_UP")]
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -9,7 +9,7 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// Pairs of (source path prefix, verbs whose options the files under that prefix may mention).
-const SPEAK_FOR: [(&str, &[&str]); 40] = [
+const SPEAK_FOR: [(&str, &[&str]); 41] = [
     ("verbs/dev/", &["dev", "serve"]),
     ("show/user", &["user"]),
     (
@@ -20,6 +20,7 @@ const SPEAK_FOR: [(&str, &[&str]); 40] = [
         ],
     ),
     ("verbs/audit", &["audit"]),
+    ("verbs/shard", &["namespace", "shard"]),
     ("verbs/login", &["login"]),
     ("verbs/namespace", &["namespace"]),
     ("invocation/secret", &["login", "user"]),

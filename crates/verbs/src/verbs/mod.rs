@@ -32,6 +32,7 @@ mod queue;
 mod receive;
 mod route;
 mod schedule;
+mod shard;
 mod stream;
 mod suggest;
 mod top;
@@ -167,7 +168,11 @@ fn removes(verb: &Verb) -> bool {
 fn is_repeatable(verb: &Verb) -> bool {
     match verb {
         Verb::Cancel(_) | Verb::Settle(_) | Verb::Message(_) => true,
-        Verb::Archive(_) | Verb::Cluster(_) | Verb::Route(_) | Verb::Topology(_) => true,
+        Verb::Shard(_)
+        | Verb::Archive(_)
+        | Verb::Cluster(_)
+        | Verb::Route(_)
+        | Verb::Topology(_) => true,
         Verb::Queue(verb) => !matches!(verb, Queue::Delete { .. } | Queue::Purge { .. }),
         Verb::Group(verb) => !matches!(verb, Group::Seek(_) | Group::Delete { .. }),
         // These are not idempotent: a retry would also redrive or delete newer messages, or take them from their consumer.
@@ -232,6 +237,7 @@ async fn dispatch(arguments: Arguments, server: Server, namespace: &mut String) 
         Verb::Context(verb) => self::context::run(&arguments.global, verb),
         Verb::Health(args) => health::run(&context()?, args).await,
         Verb::Backup(args) => (server.backup)(&context()?, args).await,
+        Verb::Shard(verb) => shard::run(&context()?, verb).await,
         Verb::Archive(verb) => archive::run(&context()?, verb).await,
         Verb::Bench(verb) => bench::run(&context()?, verb).await,
         Verb::Top(args) => top::run(&in_namespace().await?, args).await,

@@ -12,9 +12,11 @@ use crate::show;
 
 pub(super) async fn run(context: &Context, verb: Namespace) -> Result {
     match verb {
-        Namespace::Create { name, labels } => {
-            create(context, name, labels::given(&labels.labels)?).await
-        }
+        Namespace::Create {
+            name,
+            shard,
+            labels,
+        } => create(context, name, shard, labels::given(&labels.labels)?).await,
         Namespace::Show { name } => show(context, &name).await,
         Namespace::Label { name, changes } => {
             let its = context.client.with_namespace(name);
@@ -26,12 +28,17 @@ pub(super) async fn run(context: &Context, verb: Namespace) -> Result {
     }
 }
 
-async fn create(context: &Context, name: String, labels: Labels) -> Result {
+async fn create(context: &Context, name: String, shard: Option<String>, labels: Labels) -> Result {
     let also = labels::also_set(&labels);
-    let response = context
+    let placed = match shard {
+        Some(shard) => Some(context.client.place_namespace(&name, shard).await?),
+        None => None,
+    };
+    let mut response = context
         .client
         .create_namespace_with_labels(&name, labels)
         .await?;
+    response.already_existed &= placed.is_none_or(|it| it.already_existed);
     let sentence = match response.already_existed {
         true => format!("namespace `{name}` exists already{also}"),
         false => format!("namespace `{name}` created"),

@@ -31,6 +31,8 @@ impl Pair {
             &model.archive,
             &crate::archive::Archive::of(core),
         )?;
+        let catalog = crate::shards::Catalog::of(core);
+        equal("catalog", &model.catalog, &catalog)?;
         equal("producers", &model.producers.len(), &core.producers())?;
         for queue in model.queues.values() {
             if !queue.has_positions() && !queue.conserves() {

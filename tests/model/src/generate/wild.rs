@@ -452,6 +452,9 @@ fn command(dice: &mut Dice) -> Command {
             cluster_id: number(dice).into(),
             policy: *dice.pick(&tls::POLICIES),
         }),
+        38 if dice.one_in(2) => {
+            Command::ChangeCatalog(super::shards::change(dice, &Default::default()).into())
+        }
         38 => Command::ChangeArchive(super::archive::change(dice, &Default::default()).into()),
         39 => Command::PageIndex(PageIndex {
             stream: QueueId(number(dice)),

@@ -35,6 +35,7 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.open_transactions().await;
     asking.tls_policy().await;
     asking.archive().await;
+    asking.shards().await;
     asking.users().await;
     asking.quotas().await;
     asking.statuses().await;
@@ -476,6 +477,32 @@ impl Asking {
         self.expect(1, "verifying no archive", for_no_bucket(verified.map(drop)));
         let disabled = cluster.disable_archive(DisableArchiveRequest {}).await;
         self.expect(1, "disabling no archive", disabled);
+    }
+
+    /// The nodes are no new shard, so an upgraded cluster refuses them for another reason.
+    async fn shards(&mut self) {
+        let mut cluster = self.clients.cluster.clone();
+        let for_no_shard = |answer: Result<(), Status>| match answer {
+            Err(status) if Refused::from(&status).reason == "INVALID_FIELD" => Ok(()),
+            answer => answer,
+        };
+        let listed = cluster.list_shards(ListShardsRequest {}).await;
+        let listed = listed.expect("any version lists its shards").into_inner();
+        let peer = listed.shards[0].nodes[0].peer_address.clone();
+        let created = cluster.create_shard(with!(CreateShardRequest {
+            name: "events",
+            peer_address: peer
+        }));
+        self.expect(5, "a shard", for_no_shard(created.await.map(drop)));
+        let removed = cluster
+            .remove_shard(with!(RemoveShardRequest { name: "events" }))
+            .await;
+        self.expect(1, "removing no shard", for_no_shard(removed.map(drop)));
+        let placed = cluster.place_namespace(with!(PlaceNamespaceRequest {
+            name: "default",
+            shard: "main"
+        }));
+        self.expect(1, "a namespace of `main`", placed.await);
     }
 
     /// The one policy that nodes without certificates can take.

@@ -1921,3 +1921,201 @@ class ArchiveFault(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["effect", b"effect", "is_missing", b"is_missing", "is_repaired", b"is_repaired", "object", b"object"]) -> None: ...
 
 global___ArchiveFault = ArchiveFault
+
+@typing.final
+class Shard(google.protobuf.message.Message):
+    """A Raft group that owns whole namespaces. Since release 0.5.0."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    NODES_FIELD_NUMBER: builtins.int
+    NAMESPACES_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    """Its name."""
+    @property
+    def nodes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ShardNode]:
+        """Its members, by id."""
+
+    @property
+    def namespaces(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """Its namespaces, by name."""
+
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        nodes: collections.abc.Iterable[global___ShardNode] | None = ...,
+        namespaces: collections.abc.Iterable[builtins.str] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name", "namespaces", b"namespaces", "nodes", b"nodes"]) -> None: ...
+
+global___Shard = Shard
+
+@typing.final
+class ShardNode(google.protobuf.message.Message):
+    """A member of a shard."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NODE_ID_FIELD_NUMBER: builtins.int
+    CLIENT_ADDRESS_FIELD_NUMBER: builtins.int
+    PEER_ADDRESS_FIELD_NUMBER: builtins.int
+    node_id: builtins.int
+    """Its id, which is unique within its shard."""
+    client_address: builtins.str
+    """Its address for clients."""
+    peer_address: builtins.str
+    """Its address for other nodes."""
+    def __init__(
+        self,
+        *,
+        node_id: builtins.int = ...,
+        client_address: builtins.str = ...,
+        peer_address: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["client_address", b"client_address", "node_id", b"node_id", "peer_address", b"peer_address"]) -> None: ...
+
+global___ShardNode = ShardNode
+
+@typing.final
+class CreateShardRequest(google.protobuf.message.Message):
+    """Asks to add a shard."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    PEER_ADDRESS_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    """1..255 bytes."""
+    peer_address: builtins.str
+    """The address for other nodes of any of its members, as `host:port`."""
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        peer_address: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name", "peer_address", b"peer_address"]) -> None: ...
+
+global___CreateShardRequest = CreateShardRequest
+
+@typing.final
+class CreateShardResponse(google.protobuf.message.Message):
+    """The shard is a part of the cluster."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ALREADY_EXISTED_FIELD_NUMBER: builtins.int
+    already_existed: builtins.bool
+    """It was that before."""
+    def __init__(
+        self,
+        *,
+        already_existed: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["already_existed", b"already_existed"]) -> None: ...
+
+global___CreateShardResponse = CreateShardResponse
+
+@typing.final
+class RemoveShardRequest(google.protobuf.message.Message):
+    """Asks to remove a shard."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    """Its name."""
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name"]) -> None: ...
+
+global___RemoveShardRequest = RemoveShardRequest
+
+@typing.final
+class RemoveShardResponse(google.protobuf.message.Message):
+    """The shard is removed."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+
+global___RemoveShardResponse = RemoveShardResponse
+
+@typing.final
+class ListShardsRequest(google.protobuf.message.Message):
+    """Asks for the shards."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+
+global___ListShardsRequest = ListShardsRequest
+
+@typing.final
+class ListShardsResponse(google.protobuf.message.Message):
+    """All shards."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SHARDS_FIELD_NUMBER: builtins.int
+    @property
+    def shards(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Shard]:
+        """The oldest first, which is `main`."""
+
+    def __init__(
+        self,
+        *,
+        shards: collections.abc.Iterable[global___Shard] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["shards", b"shards"]) -> None: ...
+
+global___ListShardsResponse = ListShardsResponse
+
+@typing.final
+class PlaceNamespaceRequest(google.protobuf.message.Message):
+    """Asks to create a namespace in a shard."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    SHARD_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    """The namespace's name. Required."""
+    shard: builtins.str
+    """The shard's name. Required."""
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        shard: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name", "shard", b"shard"]) -> None: ...
+
+global___PlaceNamespaceRequest = PlaceNamespaceRequest
+
+@typing.final
+class PlaceNamespaceResponse(google.protobuf.message.Message):
+    """The shard has the namespace."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ALREADY_EXISTED_FIELD_NUMBER: builtins.int
+    already_existed: builtins.bool
+    """It had it before."""
+    def __init__(
+        self,
+        *,
+        already_existed: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["already_existed", b"already_existed"]) -> None: ...
+
+global___PlaceNamespaceResponse = PlaceNamespaceResponse

@@ -90,6 +90,26 @@ class ClusterServiceStub(object):
                 request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveRequest.SerializeToString,
                 response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveResponse.FromString,
                 )
+        self.CreateShard = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/CreateShard',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.CreateShardRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.CreateShardResponse.FromString,
+                )
+        self.RemoveShard = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/RemoveShard',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.RemoveShardRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.RemoveShardResponse.FromString,
+                )
+        self.ListShards = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/ListShards',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListShardsRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListShardsResponse.FromString,
+                )
+        self.PlaceNamespace = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/PlaceNamespace',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.PlaceNamespaceRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.PlaceNamespaceResponse.FromString,
+                )
 
 
 class ClusterServiceServicer(object):
@@ -239,6 +259,42 @@ class ClusterServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def CreateShard(self, request, context):
+        """Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
+        A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+
+        Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
+        until all nodes run release 0.5.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def RemoveShard(self, request, context):
+        """Removes a shard that owns no namespace. Its nodes then stop.
+
+        Errors: INVALID_FIELD.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListShards(self, request, context):
+        """Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def PlaceNamespace(self, request, context):
+        """Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
+
+        Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_ClusterServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -316,6 +372,26 @@ def add_ClusterServiceServicer_to_server(servicer, server):
                     servicer.VerifyArchive,
                     request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveRequest.FromString,
                     response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveResponse.SerializeToString,
+            ),
+            'CreateShard': grpc.unary_unary_rpc_method_handler(
+                    servicer.CreateShard,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.CreateShardRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.CreateShardResponse.SerializeToString,
+            ),
+            'RemoveShard': grpc.unary_unary_rpc_method_handler(
+                    servicer.RemoveShard,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.RemoveShardRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.RemoveShardResponse.SerializeToString,
+            ),
+            'ListShards': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListShards,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListShardsRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListShardsResponse.SerializeToString,
+            ),
+            'PlaceNamespace': grpc.unary_unary_rpc_method_handler(
+                    servicer.PlaceNamespace,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.PlaceNamespaceRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.PlaceNamespaceResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -580,5 +656,73 @@ class ClusterService(object):
         return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/VerifyArchive',
             ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveRequest.SerializeToString,
             ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def CreateShard(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/CreateShard',
+            ticketrail_dot_v1_dot_cluster__service__pb2.CreateShardRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.CreateShardResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def RemoveShard(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/RemoveShard',
+            ticketrail_dot_v1_dot_cluster__service__pb2.RemoveShardRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.RemoveShardResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ListShards(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/ListShards',
+            ticketrail_dot_v1_dot_cluster__service__pb2.ListShardsRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.ListShardsResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def PlaceNamespace(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/PlaceNamespace',
+            ticketrail_dot_v1_dot_cluster__service__pb2.PlaceNamespaceRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.PlaceNamespaceResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

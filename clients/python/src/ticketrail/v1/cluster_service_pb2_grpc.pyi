@@ -167,6 +167,41 @@ class ClusterServiceStub:
     Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
     """
 
+    CreateShard: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.CreateShardRequest,
+        ticketrail.v1.cluster_service_pb2.CreateShardResponse,
+    ]
+    """Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
+    A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+
+    Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
+    until all nodes run release 0.5.0.
+    """
+
+    RemoveShard: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.RemoveShardRequest,
+        ticketrail.v1.cluster_service_pb2.RemoveShardResponse,
+    ]
+    """Removes a shard that owns no namespace. Its nodes then stop.
+
+    Errors: INVALID_FIELD.
+    """
+
+    ListShards: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.ListShardsRequest,
+        ticketrail.v1.cluster_service_pb2.ListShardsResponse,
+    ]
+    """Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`."""
+
+    PlaceNamespace: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.PlaceNamespaceRequest,
+        ticketrail.v1.cluster_service_pb2.PlaceNamespaceResponse,
+    ]
+    """Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
+
+    Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+    """
+
 class ClusterServiceAsyncStub:
     """Reports the cluster's state, changes its membership, and creates backups."""
 
@@ -309,6 +344,41 @@ class ClusterServiceAsyncStub:
     """Reads the next object of the archive, and checks every byte of it.
 
     Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
+    """
+
+    CreateShard: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.CreateShardRequest,
+        ticketrail.v1.cluster_service_pb2.CreateShardResponse,
+    ]
+    """Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
+    A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+
+    Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
+    until all nodes run release 0.5.0.
+    """
+
+    RemoveShard: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.RemoveShardRequest,
+        ticketrail.v1.cluster_service_pb2.RemoveShardResponse,
+    ]
+    """Removes a shard that owns no namespace. Its nodes then stop.
+
+    Errors: INVALID_FIELD.
+    """
+
+    ListShards: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.ListShardsRequest,
+        ticketrail.v1.cluster_service_pb2.ListShardsResponse,
+    ]
+    """Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`."""
+
+    PlaceNamespace: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.PlaceNamespaceRequest,
+        ticketrail.v1.cluster_service_pb2.PlaceNamespaceResponse,
+    ]
+    """Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
+
+    Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
     """
 
 class ClusterServiceServicer(metaclass=abc.ABCMeta):
@@ -483,6 +553,49 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         """Reads the next object of the archive, and checks every byte of it.
 
         Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
+        """
+
+    @abc.abstractmethod
+    def CreateShard(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.CreateShardRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.CreateShardResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.CreateShardResponse]]:
+        """Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
+        A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+
+        Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
+        until all nodes run release 0.5.0.
+        """
+
+    @abc.abstractmethod
+    def RemoveShard(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.RemoveShardRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.RemoveShardResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.RemoveShardResponse]]:
+        """Removes a shard that owns no namespace. Its nodes then stop.
+
+        Errors: INVALID_FIELD.
+        """
+
+    @abc.abstractmethod
+    def ListShards(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.ListShardsRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.ListShardsResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.ListShardsResponse]]:
+        """Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`."""
+
+    @abc.abstractmethod
+    def PlaceNamespace(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.PlaceNamespaceRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.PlaceNamespaceResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.PlaceNamespaceResponse]]:
+        """Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
+
+        Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
         """
 
 def add_ClusterServiceServicer_to_server(servicer: ClusterServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -423,6 +423,7 @@ global___Route = Route
 class CommitPosition(google.protobuf.message.Message):
     """The position in the replicated log at which a change was committed. Positions grow in commit order. A read that was answered at
     or after a position sees the change at that position. If nothing was changed, as in a read, only `index` is meaningful.
+    In a cluster with shards, only the positions of one namespace can be compared.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor

@@ -72,6 +72,9 @@ pub enum Unhealthy {
         /// The number of overdue entries.
         entries: u64,
     },
+    /// The node refuses calls, since it cannot copy the users from the shard `main`. The text says why.
+    #[error("it cannot follow the shard `main`: {0}")]
+    WithoutMain(String),
     /// The node does not answer. Only a leader reports this, about another node.
     #[error("it does not answer its leader")]
     Silent,
@@ -93,6 +96,7 @@ impl Unhealthy {
             Self::Stuck { .. } => "stuck",
             Self::Lags { .. } => "lags",
             Self::CommitsNothing => "commits_nothing",
+            Self::WithoutMain(_) => "without_main",
             Self::Unacknowledged { .. } | Self::Silent => "unacknowledged",
         }
     }

@@ -5,10 +5,10 @@ mod members;
 use std::sync::Arc;
 
 use futures::TryStreamExt;
-use ticketrail_broker::MembersRequest;
+use ticketrail_broker::{MembersRequest, Namespace};
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_gateway::Gateway;
-use ticketrail_gateway::cluster::MemberChange;
+use ticketrail_gateway::cluster::{MemberChange, check_address};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cluster_service_server::ClusterService;
@@ -152,6 +152,47 @@ impl ClusterService for Cluster {
         Ok(Response::new(
             broker.verify_archive(&asked, deadline).await?,
         ))
+    }
+
+    async fn create_shard(
+        &self,
+        request: Request<v1::CreateShardRequest>,
+    ) -> Answer<v1::CreateShardResponse> {
+        let (asked, deadline, broker) = admitted(&self.0, request)?;
+        check_address("peer_address", &asked.peer_address)?;
+        let created = broker.create_shard(&asked.name, &asked.peer_address, deadline);
+        let already_existed = !created.await?;
+        Ok(Response::new(v1::CreateShardResponse { already_existed }))
+    }
+
+    async fn remove_shard(
+        &self,
+        request: Request<v1::RemoveShardRequest>,
+    ) -> Answer<v1::RemoveShardResponse> {
+        let (asked, deadline, broker) = admitted(&self.0, request)?;
+        broker.remove_shard(&asked.name, deadline).await?;
+        Ok(Response::new(v1::RemoveShardResponse {}))
+    }
+
+    async fn list_shards(
+        &self,
+        request: Request<v1::ListShardsRequest>,
+    ) -> Answer<v1::ListShardsResponse> {
+        let (_, deadline, broker) = admitted(&self.0, request)?;
+        let shards = broker.shards(deadline).await?;
+        Ok(Response::new(v1::ListShardsResponse { shards }))
+    }
+
+    async fn place_namespace(
+        &self,
+        request: Request<v1::PlaceNamespaceRequest>,
+    ) -> Answer<v1::PlaceNamespaceResponse> {
+        let (asked, deadline, broker) = admitted(&self.0, request)?;
+        let name = Namespace::to_create(&asked.name)?;
+        let already_existed = !broker.place_namespace(name, &asked.shard, deadline).await?;
+        Ok(Response::new(v1::PlaceNamespaceResponse {
+            already_existed,
+        }))
     }
 
     async fn set_tls_policy(

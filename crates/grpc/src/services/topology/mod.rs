@@ -1,6 +1,7 @@
 //! `ticketrail.v1.TopologyService`. The two calls that must truncate their answers to a size limit are in `bindings`.
 
 mod bindings;
+mod namespaces;
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use ticketrail_proto::{public, v1};
 use tonic::{Request, Response};
 
 use super::Answer;
-use crate::call::admitted;
+use crate::call::{admitted, connection_of};
 use crate::convert;
 
 /// `ticketrail.v1.TopologyService`.
@@ -54,12 +55,17 @@ impl TopologyService for Topology {
         &self,
         request: Request<v1::ListNamespacesRequest>,
     ) -> Answer<v1::ListNamespacesResponse> {
+        let connection = Arc::clone(connection_of(&request)?);
+        let headers = request.metadata().clone().into_headers();
         let (request, deadline, broker) = admitted(&self.0, request)?;
         check::not_yet(!request.filter.is_empty(), "filter")?;
         let size = PageSize::new(request.page_size, PAGE_DEFAULT)?;
         let after = convert::page_token(&request.page_token)?;
-        let page = broker.namespaces(after, size, deadline).await?;
-        let (namespaces, next_page_token) = convert::page(page);
+        let page = broker
+            .namespaces_of_all_shards(after, size, deadline)
+            .await?;
+        let (mut namespaces, next_page_token) = convert::page(page);
+        namespaces::complete(&self.0, &connection, &headers, &request, &mut namespaces).await;
         Ok(Response::new(v1::ListNamespacesResponse {
             namespaces,
             next_page_token,

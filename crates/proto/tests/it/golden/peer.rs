@@ -611,3 +611,70 @@ fn checking_an_archive() {
     };
     golden("peer/check_archive_response", &response);
 }
+
+#[test]
+fn asking_another_shard() {
+    let known = KnownCatalog {
+        copies: 3,
+        keys: vec![Bytes::from_static(b"\x45clicks")],
+        hashes: vec![0xa5c1],
+    };
+    let (shard, known) = (2, Some(known));
+    let request = AskShardRequest {
+        cluster_id: Bytes::from_static(&[7; 16]),
+        timeout_ms: 300,
+        hash_seed: 0x5eed,
+        question: Some(ask_shard_request::Question::ReadCatalog(ReadCatalog {
+            shard,
+            known,
+        })),
+    };
+    golden("peer/ask_shard_request", &request);
+    let questions = [
+        ("catch_up", ask_shard_request::Question::CatchUp(true)),
+        (
+            "describe",
+            ask_shard_request::Question::Describe("events".to_owned()),
+        ),
+        (
+            "propose",
+            ask_shard_request::Question::Propose(Bytes::from_static(b"command")),
+        ),
+    ];
+    for (name, question) in questions {
+        let request = AskShardRequest {
+            question: Some(question),
+            ..request.clone()
+        };
+        golden(&format!("peer/ask_shard_request_{name}"), &request);
+    }
+    let response = AskShardResponse {
+        description: Bytes::from_static(b"row"),
+        revision: 18,
+        copy: Bytes::from_static(b"command"),
+        is_removed: true,
+    };
+    golden("peer/ask_shard_response", &response);
+}
+
+#[test]
+fn opening_a_tunnel() {
+    let request = TunnelRequest {
+        cluster_id: Bytes::from_static(&[7; 16]),
+        protocol: "kafka".to_owned(),
+        client_address: "10.0.0.9:50000".to_owned(),
+        is_proxied: true,
+        is_encrypted: true,
+        certificate: Some(ClientCertificate {
+            names: vec!["tracker".to_owned()],
+            distrust: Some("expired".to_owned()),
+        }),
+        replay: Bytes::from_static(b"greeting"),
+        scram_nonce: "a5c1".to_owned(),
+        namespace: "clicks".to_owned(),
+        user_id: 5,
+    };
+    golden("peer/tunnel_request", &request);
+    let refusal = "this node is stopping".to_owned();
+    golden("peer/tunnel_response", &TunnelResponse { refusal });
+}

@@ -291,6 +291,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(super::transactions::rows());
     all.extend(super::tls::rows());
     all.extend(super::archive::rows());
+    all.extend(super::shards::rows());
     all.extend(super::pages::rows());
     all.extend(super::users::rows());
     all

@@ -119,7 +119,7 @@ pub(super) fn table(
     seen: &GetClusterResponse,
     running: &BTreeMap<u64, Process>,
 ) -> String {
-    let mut table = show::table(&["NODE", "ROLE", "#PID", "CLIENTS", "PEERS", "METRICS", "LOG"]);
+    let mut rows = Vec::new();
     for id in plan.ids() {
         let role = seen
             .nodes
@@ -128,13 +128,16 @@ pub(super) fn table(
             .map(|node| node.role());
         let role = match role {
             _ if !running.contains_key(&id) => "down",
+            _ if plan.shard_of(id).is_some() => "up",
             _ if seen.leader_node_id == id => "leader",
             Some(NodeRole::Candidate) => "candidate",
             Some(NodeRole::Learner) => "learner",
             _ => "follower",
         };
-        table.add_row([
+        let main = || if plan.has_shards() { "main" } else { "" }.to_owned();
+        rows.push([
             id.to_string(),
+            plan.shard_of(id).unwrap_or_else(main),
             role.to_owned(),
             running
                 .get(&id)
@@ -145,7 +148,10 @@ pub(super) fn table(
             plan.log_file(id).display().to_string(),
         ]);
     }
-    show::lines(&table)
+    let titles = [
+        "NODE", "SHARD", "ROLE", "#PID", "CLIENTS", "PEERS", "METRICS", "LOG",
+    ];
+    show::table_of(&titles, &rows, &["SHARD"])
 }
 
 /// How this program was called, so that the lines can be pasted.

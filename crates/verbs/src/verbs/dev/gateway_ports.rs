@@ -49,9 +49,10 @@ impl GatewayPorts {
                     .then_some(AMQPS_PORT),
                 used: used.clone(),
             };
-            used.push((first..first + args.nodes, protocol.title));
+            used.push((first..first + args.all_nodes(), protocol.title));
             if chosen.is_some()
-                && let Some(why) = (0..args.nodes).find_map(|place| ports.probe(place).why_closed())
+                && let Some(why) =
+                    (0..args.all_nodes()).find_map(|place| ports.probe(place).why_closed())
             {
                 return Err(Failure::Local(why));
             }
@@ -167,6 +168,7 @@ mod tests {
     fn args(base_port: u16, amqp: Option<u16>) -> Dev {
         Dev {
             nodes: 1,
+            shards: 1,
             base_port,
             gateway_ports: ChosenPorts(Vec::from_iter(amqp.map(|port| (&PROTOCOLS[0], port)))),
             data_dir: "d".into(),

@@ -130,11 +130,11 @@ impl Cluster {
         Ok(pid)
     }
 
-    /// Handles a node's failure during the initial start. Startup continues as long as the remaining nodes are a majority.
+    /// Handles a node's failure during the initial start. Startup continues as long as `main` has a majority.
     fn go_on_without(&mut self, id: u64, why: String) -> Result {
         self.running.remove(&id);
-        self.failed_at_start += 1;
-        if 2 * self.failed_at_start >= *self.plan.ids().end() {
+        self.failed_at_start += u64::from(self.plan.shard_of(id).is_none());
+        if 2 * self.failed_at_start >= *self.plan.ids_beside(1).end() {
             return Err(Failure::Local(why));
         }
         Ok(say(&format!("{why}\nthe others go on; {}", again(id)))?)
@@ -177,6 +177,7 @@ impl Cluster {
             let is_late = started.elapsed() >= VERSION_TIMEOUT;
             if let Some(seen) = seen.filter(|seen| is_late || has_newest_version(seen)) {
                 (self.leader, self.term) = (seen.leader_node_id, seen.term);
+                self.add_shards().await?;
                 // Scripts wait for the banner, so their queues exist by then.
                 if let Some(topology) = topology {
                     say(&topology.apply(&self.plan).await?)?;
@@ -199,10 +200,25 @@ impl Cluster {
         }
     }
 
+    /// Does nothing for those that an earlier start has added. One that was removed must not keep `main` from starting.
+    async fn add_shards(&self) -> Result {
+        let running = self.running.keys();
+        let of_shard = running.filter_map(|id| Some((self.plan.shard_of(*id)?, *id)));
+        for (name, id) in BTreeMap::from_iter(of_shard) {
+            // The socket also works once `anonymous` has lost its permissions.
+            let main = self.running.keys().next().copied().unwrap_or(1);
+            let client = status_probe::as_owner(&self.plan, main, START_TIMEOUT)?;
+            if let Err(error) = client.create_shard(&name, self.plan.peer_address(id)).await {
+                say(&format!("going on without shard `{name}`: {error}"))?;
+            }
+        }
+        Ok(())
+    }
+
     /// The last node's answer, once all running nodes agree on the leader.
     async fn ask_all(&self) -> Option<GetClusterResponse> {
         let mut seen: Option<GetClusterResponse> = None;
-        for id in self.running.keys() {
+        for (id, _) in self.running.range(self.plan.ids_beside(1)) {
             let answer = self.probe.of_node(&self.plan, *id).await.ok()?;
             let agrees = seen
                 .as_ref()

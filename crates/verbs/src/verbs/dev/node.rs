@@ -80,8 +80,8 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         .args(["--metrics-listen", &plan.metrics_address(id)])
         .arg("--data-dir")
         .arg(plan.node_dir(id))
-        .args(["--bootstrap", &plan.bootstrap()])
-        .args(["--cluster-id", plan.cluster_id()])
+        .args(["--bootstrap", &plan.bootstrap(id)])
+        .args(["--cluster-id", &plan.cluster_id(id)])
         // Scripts set up their queues with `rabbitmqadmin`.
         .arg("--amqp-management-writes")
         // Test suites begin with `FLUSHDB`.
@@ -90,6 +90,8 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         .arg("--sqs-keep-encryption-attributes")
         .arg("--sqs-signing-key-file")
         .arg(plan.signing_key_file())
+        .args(plan.shard_of(id).map(|name| format!("--shard={name}")))
+        .env_remove("TICKETRAIL_SHARD")
         .env_remove("TICKETRAIL_CONFIG")
         .env_remove("TICKETRAIL_TLS_CERTIFICATE")
         .env_remove("TICKETRAIL_TLS_KEY")

@@ -17,6 +17,8 @@ use crate::server::{NewSigningKey, NewToken};
 use crate::verbs::init::local::SecureFiles;
 use crate::verbs::init::signing_key::SigningKeyFile;
 
+/// The most nodes of all shards.
+const NODES_MAX: u16 = 9;
 /// The offset from a client port to its peer port.
 const PEER_PORTS: u16 = 100;
 /// The offset from a client port to its metrics port.
@@ -28,10 +30,10 @@ const CONSOLE_PORT: u16 = 90;
 pub(super) fn own_ports(args: &Dev) -> Vec<(Range<u16>, &'static str)> {
     let row = |above: u16, count: u16| args.base_port + above..args.base_port + above + count;
     vec![
-        (row(0, args.nodes), "its own clients"),
+        (row(0, args.all_nodes()), "its own clients"),
         (row(CONSOLE_PORT, 1), "the console"),
-        (row(PEER_PORTS, args.nodes), "its peers"),
-        (row(METRICS_PORTS, args.nodes), "metrics"),
+        (row(PEER_PORTS, args.all_nodes()), "its peers"),
+        (row(METRICS_PORTS, args.all_nodes()), "metrics"),
     ]
 }
 /// How much of a log is shown when a node does not start.
@@ -40,7 +42,9 @@ const TAIL_LINES: usize = 12;
 
 #[derive(Debug)]
 pub(super) struct Plan {
+    /// Of each shard. The ids go on from one shard to the next.
     nodes: u16,
+    shards: u16,
     base_port: u16,
     gateway_ports: Vec<GatewayPorts>,
     data_dir: PathBuf,
@@ -53,10 +57,19 @@ pub(super) struct Plan {
 impl Plan {
     /// Plans a new cluster, or goes on with the one in the data directory; checks that the ports are free.
     pub(super) fn make(args: &Dev, new_token: NewToken, new_key: NewSigningKey) -> Result<Self> {
+        if args.all_nodes() > NODES_MAX {
+            let text = format!("at most {NODES_MAX} nodes can run: lower --nodes or --shards");
+            return Err(Failure::Usage(text));
+        }
+        if args.archive && args.shards > 1 {
+            let text = "a cluster with several shards cannot have an archive yet: leave out --archive or --shards";
+            return Err(Failure::Usage(text.to_owned()));
+        }
         let mut files = FileSet::default();
         let signing_key = SigningKeyFile::keep_or_create(&args.data_dir, new_key, &mut files);
         let mut plan = Self {
             nodes: args.nodes,
+            shards: args.shards,
             base_port: args.base_port,
             gateway_ports: Vec::new(),
             data_dir: args.data_dir.clone(),
@@ -80,7 +93,7 @@ impl Plan {
         if args.secure {
             plan.secure = Some(SecureFiles::in_folder(
                 &plan.data_dir,
-                plan.nodes.into(),
+                args.all_nodes().into(),
                 new_token,
             )?);
         }
@@ -88,7 +101,27 @@ impl Plan {
     }
 
     pub(super) fn ids(&self) -> std::ops::RangeInclusive<u64> {
-        1..=u64::from(self.nodes)
+        1..=u64::from(self.nodes * self.shards)
+    }
+
+    /// The nodes of the same shard as this one.
+    pub(super) fn ids_beside(&self, id: u64) -> std::ops::RangeInclusive<u64> {
+        let first = self.shard_place(id) * u64::from(self.nodes) + 1;
+        first..=first + u64::from(self.nodes) - 1
+    }
+
+    /// The name of a node's shard, unless that is `main`.
+    pub(super) fn shard_of(&self, id: u64) -> Option<String> {
+        let place = self.shard_place(id);
+        (place > 0).then(|| format!("shard-{}", place + 1))
+    }
+
+    pub(super) fn has_shards(&self) -> bool {
+        self.shards > 1
+    }
+
+    fn shard_place(&self, id: u64) -> u64 {
+        (id - 1) / u64::from(self.nodes)
     }
 
     pub(super) fn has(&self, id: u64) -> bool {
@@ -164,14 +197,15 @@ impl Plan {
         format!("{}://{}", self.scheme(), self.client_address(id))
     }
 
+    /// Those of `main`.
     pub(super) fn endpoints(&self) -> Vec<String> {
-        self.ids().map(|id| self.endpoint(id)).collect()
+        self.ids_beside(1).map(|id| self.endpoint(id)).collect()
     }
 
     /// The endpoints as people write them.
     pub(super) fn endpoints_short(&self) -> String {
         let ports: Vec<_> = self
-            .ids()
+            .ids_beside(1)
             .map(|id| self.client_port(id).to_string())
             .collect();
         format!("{}://127.0.0.1:{}", self.scheme(), ports.join(","))
@@ -182,13 +216,19 @@ impl Plan {
         self.nodes == 3 && self.base_port == Dev::BASE_PORT && self.secure.is_none()
     }
 
-    pub(super) fn bootstrap(&self) -> String {
+    pub(super) fn bootstrap(&self, id: u64) -> String {
         let member = |id| format!("{id}={}@{}", self.peer_address(id), self.client_address(id));
-        self.ids().map(member).collect::<Vec<_>>().join(",")
+        self.ids_beside(id)
+            .map(member)
+            .collect::<Vec<_>>()
+            .join(",")
     }
 
-    pub(super) fn cluster_id(&self) -> &str {
-        &self.cluster_id
+    pub(super) fn cluster_id(&self, id: u64) -> String {
+        match u128::from_str_radix(&self.cluster_id, 16) {
+            Ok(main) => format!("{:032x}", main.wrapping_add(self.shard_place(id).into())),
+            Err(_) => self.cluster_id.clone(),
+        }
     }
 
     /// The last lines of a node's log.
@@ -246,7 +286,7 @@ impl Plan {
     fn new_id(&self, is_secure: bool) -> Result<String> {
         let path = self.identity_file();
         let id = format!("{:032x}", rand::random_range(1..=u128::MAX));
-        let value = json!({ "cluster_id": id, "nodes": self.nodes, "base_port": self.base_port, "secure": is_secure });
+        let value = json!({ "cluster_id": id, "nodes": self.nodes, "shards": self.shards, "base_port": self.base_port, "secure": is_secure });
         fs::write(&path, format!("{value}\n"))
             .map_err(|error| Failure::local(path.display(), error))?;
         Ok(id)
@@ -255,7 +295,12 @@ impl Plan {
     fn check_same(&self, value: &Value, is_secure: bool) -> Result {
         let (nodes, base_port) = (&value["nodes"], &value["base_port"]);
         let was_secure = value["secure"] == true;
-        if *nodes == self.nodes && *base_port == self.base_port && was_secure == is_secure {
+        let shards = value["shards"].as_u64().unwrap_or(1);
+        if *nodes == self.nodes
+            && shards == u64::from(self.shards)
+            && *base_port == self.base_port
+            && was_secure == is_secure
+        {
             return Ok(());
         }
         let secure = match (was_secure, is_secure) {
@@ -263,8 +308,12 @@ impl Plan {
             (false, true) => " without --secure",
             (false, false) => "",
         };
+        let shards = match shards.max(self.shards.into()) {
+            1 => String::new(),
+            _ => format!(" --shards {shards}"),
+        };
         Err(Failure::Usage(format!(
-            "{} holds a cluster of --nodes {nodes} --base-port {base_port}{secure}: use the same options, or choose another --data-dir",
+            "{} holds a cluster of --nodes {nodes}{shards} --base-port {base_port}{secure}: use the same options, or choose another --data-dir",
             self.data_dir.display()
         )))
     }
@@ -282,6 +331,7 @@ mod tests {
     fn args(data_dir: &Path, nodes: u16, base_port: u16) -> Dev {
         Dev {
             nodes,
+            shards: 1,
             base_port,
             gateway_ports: ChosenPorts::default(),
             data_dir: data_dir.to_owned(),
@@ -309,8 +359,8 @@ mod tests {
         let key = fs::read(first.signing_key_file()).unwrap();
         let second = make(&args(folder.path(), 3, port)).unwrap();
         assert_eq!(fs::read(second.signing_key_file()).unwrap(), key);
-        assert_eq!(first.cluster_id(), second.cluster_id());
-        assert_eq!(first.cluster_id().len(), 32);
+        assert_eq!(first.cluster_id(1), second.cluster_id(1));
+        assert_eq!(first.cluster_id(1).len(), 32);
         let other = make(&args(folder.path(), 5, port)).unwrap_err();
         assert!(other.lines()[0].contains("--nodes 3"), "{other:?}");
         let secure = Dev {
@@ -337,6 +387,7 @@ mod tests {
     fn nodes_have_their_own_ports_and_one_list_of_members() {
         let plan = Plan {
             nodes: 2,
+            shards: 2,
             base_port: 7400,
             gateway_ports: Vec::new(),
             data_dir: PathBuf::from("d"),
@@ -345,7 +396,9 @@ mod tests {
             secure: None,
         };
         let expected = "1=127.0.0.1:7500@127.0.0.1:7400,2=127.0.0.1:7501@127.0.0.1:7401";
-        assert_eq!(plan.bootstrap(), expected);
+        assert_eq!(plan.bootstrap(1), expected);
+        assert!(plan.bootstrap(4).starts_with("3=127.0.0.1:7502@"));
+        assert_eq!(plan.shard_of(3).as_deref(), Some("shard-2"));
         assert_eq!(plan.endpoints_short(), "http://127.0.0.1:7400,7401");
     }
 }

@@ -36,9 +36,7 @@ impl StatusProbe {
                 return answer;
             }
         }
-        let socket = format!("unix:{}", plan.node_dir(id).join("admin.sock").display());
-        let options = ClientOptions::new().timeout(TIMEOUT);
-        options.connect_lazy(socket)?.cluster().await
+        as_owner(plan, id, TIMEOUT)?.cluster().await
     }
 
     /// The cluster's status according to any node. `running` names a running node.
@@ -65,4 +63,10 @@ impl StatusProbe {
             answer => Some(answer),
         }
     }
+}
+
+/// A client of a node's admin socket.
+pub(super) fn as_owner(plan: &Plan, id: u64, timeout: Duration) -> Result<Client, Error> {
+    let socket = format!("unix:{}", plan.node_dir(id).join("admin.sock").display());
+    ClientOptions::new().timeout(timeout).connect_lazy(socket)
 }

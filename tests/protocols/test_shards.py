@@ -1,0 +1,303 @@
+"""Any node serves any namespace on every protocol, with one set of users."""
+
+import base64
+import contextlib
+import json
+import os
+import subprocess
+from types import SimpleNamespace
+
+import pytest
+from adapters import Access, new_name
+from adapters.amqp import Amqp
+from adapters.client import WAIT_S
+from adapters.grpc import Grpc
+from adapters.mqtt import Mqtt
+from adapters.redis import Redis
+from confluent_kafka.admin import AdminClient
+from providers import Provider
+from single_sign_on import SignOnSite
+from steps import messages, new_user, refused, remaining, round_trip, wait_in_receive
+from support import PATIENCE_S, wait_for
+from support.cluster import program
+from support.fixtures import ports
+from support.shards import added, new_shard
+from test_home import queues, resident
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory, pytestconfig):
+    with Provider() as provider, SignOnSite(tmp_path_factory.mktemp("main"), provider, **ports(pytestconfig)) as site:
+        yield site
+
+
+@pytest.fixture(scope="module")
+def events(site, pytestconfig):
+    """The node of the other shard."""
+    config = f"users.oidc_file = '{site.file}'\n{site.tls_settings}"
+    with added(new_shard(site.cluster, "events", config=config, **ports(pytestconfig)), site.cli) as shard:
+        (node,) = shard.nodes
+        node.metrics_token = site.node.metrics_token
+        yield node
+
+
+@pytest.fixture
+def clicks(site, events):
+    """A namespace of that shard."""
+    site.cli("namespace", "create", name := new_name("clicks"), "--shard", "events")
+    return name
+
+
+@pytest.fixture
+def admin(site):
+    return Access(site.node, ca=site.ca, user="ops", token=site.env["TICKETRAIL_TOKEN"])
+
+
+@pytest.fixture
+def user(site, events):
+    """It works in `default`, through the node of the other shard."""
+    return new_user(site)._replace(node=events)
+
+
+def test_a_client_reaches_main_through_another_shard(protocol, site, events, user):
+    before = messages(site.node, protocol, "stored")
+    queue = protocol.create(user)
+    with protocol(user, queue) as client:
+        client.publish("x" * 300_000)
+        assert client.take() == "x" * 300_000
+        client.finish()
+    assert messages(site.node, protocol, "stored") > before
+    assert messages(events, protocol, "stored") == 0
+
+
+def test_a_client_reaches_its_home_through_main(protocol, site, clicks):
+    if protocol in (Grpc, Amqp):
+        pytest.skip("it names its namespace, as the command line does here")
+    user = resident(site, clicks)
+    round_trip(protocol, user)
+    assert queues(site, clicks) != []
+
+
+def test_a_relayed_client_has_only_its_permissions(protocol, site, user):
+    queue = protocol.create(user)
+    with protocol(user, queue) as client:
+        client.publish("allowed")
+        site.cli("user", "disallow", user.user, "publish")
+        with refused(protocol, protocol.without_right):
+            client.publish("late")
+    assert remaining(protocol, user, queue) == ["allowed"]
+
+
+def test_a_revocation_on_main_ends_a_waiting_worker_of_another_shard(site, events, clicks, pool):
+    user = resident(site, clicks)
+    with Redis(user, Redis.create(user)) as worker:
+        worker.node = events
+        call = wait_in_receive(worker, pool)
+        site.cli("user", "disable", user.user)
+        wait_for(call.done, within=WAIT_S / 4)
+        with refused(Redis):
+            call.result()
+
+
+def test_the_owner_sees_the_address_of_the_client_and_its_limit_on_connections(site, user):
+    site.cli("user", "update", user.user, "--max-connections=1")
+    with Amqp(user, new_name(user.user)):
+        listed = [json.loads(line) for line in site.cli("--output=json", "cluster", "clients").splitlines()]
+        (client,) = (it for it in listed if it["user"] == user.user)
+        assert (client["protocol"], client["encrypted"]) == ("amqp", True)
+        with refused(Amqp, "connection"):
+            Amqp(user._replace(node=site.node), "other").close()
+
+
+def test_scram_logs_in_through_a_relay(site, user):
+    login = {"sasl.mechanism": "SCRAM-SHA-256", "sasl.username": user.user, "sasl.password": user.token}
+    admin = AdminClient(site.librdkafka() | login | {"bootstrap.servers": user.node.kafka_address})
+    brokers = admin.list_topics(timeout=PATIENCE_S).brokers.values()
+    assert [it.port for it in brokers] == [site.node.kafka_port]
+
+
+def test_the_first_single_sign_on_at_another_shard_creates_the_user_on_main(site, events):
+    user = site.access()._replace(node=events)
+    round_trip(Mqtt, user)
+    assert user.user in site.cli("user", "list")
+
+
+def test_a_receipt_alone_finds_its_shard(site, clicks, admin):
+    def cli(*arguments):
+        return site.cli(*arguments, namespace=clicks)
+
+    cli("queue", "create", "jobs")
+    cli("publish", "jobs", "one")
+    delivery = json.loads(cli("--output=json", "receive", "jobs"))
+    assert int(delivery["message_id"]) >> 48 == 1
+    with Grpc(admin, "") as client:
+        client.delivery = SimpleNamespace(receipt=base64.urlsafe_b64decode(delivery["receipt"] + "=="))
+        client.finish()
+    assert json.loads(cli("--output=json", "queue", "show", "jobs"))["stats"]["in_flight"] == 0
+
+
+def test_streams_of_our_library_are_relayed(site, clicks):
+    site.cli("queue", "create", "jobs", namespace=clicks)
+    lines = "".join(f"{number}\n" for number in range(500))
+    site.cli("publish", "jobs", "--lines", namespace=clicks, input=lines)
+    assert site.cli("consume", "jobs", "--count=500", namespace=clicks).split()[1::2] == lines.split()
+
+
+def test_each_node_lists_the_namespaces_of_all_with_their_labels(site, events, clicks):
+    site.cli("namespace", "label", clicks, "team=growth")
+    site.cli("namespace", "label", "default", "team=platform")
+    for node in site.node, events:
+        listed = site.cli("--endpoints", node.endpoint, "--output=json", "namespace", "list").splitlines()
+        labels = {it["name"]: it["labels"] for it in map(json.loads, listed)}
+        assert (labels[clicks], labels["default"]) == ({"team": "growth"}, {"team": "platform"})
+
+
+def test_a_connection_of_redis_stays_with_the_shard_of_its_first_database(site, events, admin):
+    site.cli("namespace", "create", "db3", "--shard", "events")
+    with Redis(admin, "jobs") as client, contextlib.closing(client.redis.client()) as one:
+        one.select(3)
+        with one.pipeline() as pipeline:
+            assert pipeline.ping().execute() == [True]
+        assert one.rpush("jobs", "a") == 1
+        one.select(0)
+        with refused(Redis, "another shard"):
+            one.llen("jobs")
+        one.select(3)
+        assert one.lrange("jobs", 0, -1) == ["a"]
+
+
+@pytest.fixture
+def main(new_cluster):
+    return new_cluster()
+
+
+def refusal(cluster, *arguments, **options):
+    done = cluster.cli("--timeout=3s", *arguments, check=False, **options)
+    assert done.returncode != 0, done.stdout
+    return done.stderr
+
+
+def test_a_shard_is_added_used_and_removed(main):
+    with added(new_shard(main, "events"), main.cli) as shard:
+        (node,) = shard.nodes
+        assert "exists already" in main.cli("shard", "create", "events", "--peer", node.peer).stdout
+        assert "--shard jobs" in refusal(main, "shard", "create", "jobs", "--peer", node.peer)
+        assert "created" in shard.cli("namespace", "create", "clicks", "--shard=events").stdout
+        assert "cannot move" in refusal(main, "namespace", "create", "clicks", "--shard=main")
+        assert "`clicks`" in refusal(main, "shard", "remove", "events")
+        assert "cannot have backups" in refusal(main, "backup", "--to", main.folder / "part")
+        listed = map(json.loads, shard.cli("--output=json", "shard", "list").stdout.splitlines())
+        assert {it["name"]: it["namespaces"] for it in listed} == {"main": ["default"], "events": ["clicks"]}
+
+        main.cli("namespace", "delete", "clicks")
+        main.cli("namespace", "create", "clicks")
+        main.cli("shard", "remove", "events")
+        wait_for(lambda: not node.is_running())
+        assert "was removed" in node.log()
+    main.cli("backup", "--to", main.folder / "whole")
+
+
+def test_a_shard_serves_nobody_before_a_cluster_has_it(main):
+    with contextlib.closing(new_shard(main, "events")) as shard:
+        shard.nodes[0].launch()
+        wait_for(lambda: "shard create" in refusal(shard, "queue", "create", "jobs"))
+
+
+@pytest.mark.parametrize("trouble", ["kill", "freeze"])
+def test_a_shard_that_is_away_affects_only_its_namespaces(main, trouble):
+    with added(new_shard(main, "events"), main.cli) as shard:
+        (node,) = shard.nodes
+        main.cli("namespace", "create", "clicks", "--shard=events")
+        for namespace in "clicks", "default":
+            main.cli("queue", "create", "jobs", namespace=namespace)
+            main.cli("publish", "jobs", namespace, namespace=namespace)
+        getattr(node, trouble)()
+        assert "shard `events`" in refusal(main, "publish", "jobs", "lost", namespace="clicks")
+        assert "default" in main.cli("receive", "jobs", "--ack").stdout
+        assert "clicks" in main.cli("namespace", "list").stdout
+        node.kill()
+        node.start()
+        assert "clicks" in main.cli("receive", "jobs", "--ack", namespace="clicks").stdout
+
+
+def test_without_main_a_shard_goes_on_only_if_there_are_no_users(main):
+    with added(new_shard(main, "events"), main.cli) as shard:
+        main.cli("namespace", "create", "clicks", "--shard=events")
+        main.cli("queue", "create", "jobs", namespace="clicks")
+        (first,) = main.nodes
+        first.kill()
+        shard.cli("publish", "jobs", "one", namespace="clicks")
+        first.start()
+        main.cli("user", "create", "ops")
+        shard.cli("whoami")
+        first.kill()
+        publish = ("--timeout=2s", "publish", "jobs", "two")
+        wait_for(lambda: shard.cli(*publish, namespace="clicks", check=False).returncode != 0)
+        first.start()
+        shard.cli("publish", "jobs", "three", namespace="clicks")
+
+
+def test_nodes_that_have_lost_all_disks_do_not_take_the_place_of_their_shard(main):
+    with added(new_shard(main, "events"), main.cli) as shard:
+        (node,) = shard.nodes
+        main.cli("namespace", "create", "clicks", "--shard=events")
+        node.kill()
+        node.data.rename(node.folder / "lost")
+        node.launch()
+        wait_for(lambda: "other disks" in refusal(main, "shard", "create", "events", "--peer", node.peer))
+        assert "shard `events`" in refusal(main, "queue", "create", "jobs", namespace="clicks")
+
+
+def test_a_relay_follows_the_leader_and_the_members_of_a_shard(main):
+    with added(new_shard(main, "events", nodes=3), main.cli) as shard:
+        main.cli("namespace", "create", "clicks", "--shard=events")
+        with main.client("clicks") as client:
+            client.create_queue("jobs")
+            for number in range(3):
+                (leader := shard.leader()).kill()
+                client.publish("jobs", str(number))
+                leader.start()
+        assert main.cli("consume", "jobs", "--count=3", namespace="clicks").stdout.split()[1::2] == ["0", "1", "2"]
+        gone = shard.follower()
+        shard.cli("cluster", "remove", gone.id)
+        wait_for(lambda: gone.endpoint not in main.cli("shard", "list").stdout)
+
+
+def test_a_relay_that_stops_lets_its_consumer_go_on_at_another_node(new_cluster):
+    main = new_cluster(3)
+    with added(new_shard(main, "events"), main.cli) as shard:
+        main.cli("namespace", "create", "clicks", "--shard=events")
+        main.cli("queue", "create", "jobs", namespace="clicks")
+        command = [program(), f"--endpoints={main.endpoints}", "--namespace=clicks", "consume", "jobs", "--count=3"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env={"PATH": os.environ["PATH"]}) as worker:
+            try:
+                for number, node in enumerate(main.nodes):
+                    wait_for(lambda: shard.nodes[0].metric('bound_used{bound="consumers"}') > 0)
+                    assert node.stop() == 0
+                    node.start()
+                    shard.cli("publish", "jobs", number, namespace="clicks")
+                assert worker.communicate(timeout=PATIENCE_S)[0].split()[1::2] == ["0", "1", "2"]
+            finally:
+                worker.kill()
+    assert "did not finish in time" not in main.log()
+
+
+def test_a_main_that_has_lost_its_disk_stops_no_shard(main):
+    with added(new_shard(main, "events"), main.cli) as shard:
+        (first,), (node,) = main.nodes, shard.nodes
+        first.kill()
+        first.data.rename(first.folder / "lost")
+        first.start()
+        wait_for(lambda: "lost their disks" in node.log() or not node.is_running())
+        assert node.is_running()
+
+
+def test_nodes_with_data_do_not_become_a_shard(main, new_cluster):
+    used = new_cluster()
+    used.cli("queue", "create", "jobs")
+    (node,) = used.nodes
+    node.kill()
+    node.flags.append("--shard=events")
+    node.launch()
+    wait_for(lambda: "have served clients" in refusal(main, "shard", "create", "events", "--peer", node.peer))
+    assert "events" not in main.cli("shard", "list").stdout
