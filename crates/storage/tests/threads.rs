@@ -312,18 +312,18 @@ fn a_folder_that_was_just_let_go_is_no_other_process_s() {
 #[test]
 fn a_full_disk_is_waited_out() {
     let disk = Arc::new(SimDisk::new(1));
-    // Two segments and a bit, where the entries take five.
+    // One segment, and the space that the log leaves free. The entries take five.
     disk.set_capacity(Some(160 << 10));
     let running = Running::start(disk.clone());
-    // What is drained together is answered together: only the second part meets the end of the disk.
-    let first = append_all(&running.log, 0..50);
-    for _ in 0..50 {
-        assert!(first.recv_timeout(Duration::from_secs(20)).unwrap());
+    // These fit into that segment, even with the padding of one batch each.
+    for index in 0..30 {
+        let stored = append_all(&running.log, index..index + 1);
+        assert!(stored.recv_timeout(Duration::from_secs(20)).unwrap());
     }
-    let second = append_all(&running.log, 50..300);
+    let second = append_all(&running.log, 30..300);
     assert_eq!(running.log.failed(), None);
     disk.set_capacity(None);
-    for _ in 50..300 {
+    for _ in 30..300 {
         assert!(second.recv_timeout(Duration::from_secs(20)).unwrap());
     }
     running.stop();
