@@ -25,7 +25,7 @@ use crate::listen::Connection;
 use crate::listen::tunnel::Replay;
 use crate::runtime::patiently_for;
 
-/// Who serves a connection from now on.
+/// The node that serves a connection after its namespace is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Served {
