@@ -51,6 +51,6 @@ VOLUME /var/lib/ticketrail
 EXPOSE 7400 7500 7600 9092
 # SIGTERM hands leadership over and redirects clients to the other nodes. Give it time (`docker stop -t 30`).
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 CMD ["ticketrail", "health"]
+HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 CMD ["ticketrail", "health", "--endpoints-only"]
 ENTRYPOINT ["ticketrail"]
 CMD ["serve"]

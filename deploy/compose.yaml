@@ -30,7 +30,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   # The same check as the image's, repeated here so that you can change it. It passes when the node is ready for clients.
   healthcheck:
-    test: [CMD, ticketrail, health]
+    test: [CMD, ticketrail, health, --endpoints-only]
     interval: 5s
     timeout: 5s
     retries: 3

@@ -70,6 +70,8 @@ class Command:
             self._kept.seek(0)
             print(self._kept.read(), end="")
             self._kept.truncate(0)
+        if code < 0:
+            print(f"\nended by signal {-code}: {self.line[:100]}")
         return code == 0
 
     def kill(self) -> None:

@@ -923,3 +923,53 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail}
             exp_annotations:
               summary: "The last backup was taken 1d 12h 10m 0s ago: is your backup job still running?"
+
+  - name: each shard needs a leader of its own, and its node ids are its own
+    interval: 15s
+    input_series:
+      - {series: 'ticketrail_shard_info{job="ticketrail",instance="a",shard="main"}', values: "1x40"}
+      - {series: 'ticketrail_raft_is_leader{job="ticketrail",instance="a"}', values: "1x40"}
+      - {series: 'ticketrail_raft_peer_answer_age_seconds{job="ticketrail",instance="a",peer="2"}', values: "60x40"}
+      - {series: 'ticketrail_digests_agreed_total{job="ticketrail",instance="a"}', values: "0+1x40"}
+      # It loses its majority, and then its last node.
+      - {series: 'up{job="ticketrail",instance="b"}', values: "1x16 0x23"}
+      - {series: 'ticketrail_shard_info{job="ticketrail",instance="b",shard="events"}', values: "1x16 stale"}
+      - {series: 'ticketrail_raft_is_leader{job="ticketrail",instance="b"}', values: "1x8 0x7 stale"}
+      - {series: 'ticketrail_digests_undecided_total{job="ticketrail",instance="b"}', values: "0+1x16 stale"}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: TicketrailNoLeader}
+      - eval_time: 4m
+        alertname: TicketrailNoLeader
+        exp_alerts: &no_leader_of_shard
+          - exp_labels: {severity: critical, job: ticketrail, shard: events}
+            exp_annotations: {summary: "No node leads shard events: nothing is confirmed or delivered. `ticketrail cluster status` says why"}
+      - {eval_time: 10m, alertname: TicketrailNoLeader, exp_alerts: *no_leader_of_shard}
+      - eval_time: 4m
+        alertname: TicketrailPeerSilent
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, shard: main, peer: "2"}
+            exp_annotations: {summary: "Node 2 of shard main has not answered its leader for 1m 0s"}
+      - eval_time: 4m
+        alertname: TicketrailDigestsUndecided
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ticketrail, shard: events}
+            exp_annotations:
+              summary: "The states of nodes of shard events differ, and no majority agrees, so no node stops itself. Start every node that is down"
+
+  - name: the backup of one shard does not hide that another has none, and a removed shard needs none
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_shard_info{job="ticketrail",instance="a",shard="main"}', values: "1x20"}
+      - {series: 'ticketrail_last_backup_timestamp_seconds{job="ticketrail",instance="a"}', values: "0x20"}
+      - {series: 'ticketrail_shard_info{job="ticketrail",instance="b",shard="events"}', values: "1x20"}
+      - {series: 'ticketrail_shard_info{job="ticketrail",instance="c",shard="events"}', values: "1x2 stale"}
+      - {series: 'ticketrail_last_backup_timestamp_seconds{job="ticketrail",instance="c"}', values: "-129000x2 stale"}
+      - {series: 'ticketrail_shard_info{job="ticketrail",instance="d",shard="removed"}', values: "1x2 stale"}
+      - {series: 'ticketrail_last_backup_timestamp_seconds{job="ticketrail",instance="d"}', values: "-129000x2 stale"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: TicketrailBackupOld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, shard: events}
+            exp_annotations:
+              summary: "The last backup of shard events was taken 1d 12h 10m 0s ago: is your backup job still running?"

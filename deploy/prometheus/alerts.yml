@@ -3,6 +3,8 @@
 #
 # `increase` does not see what was counted before the first sample. So a rule also uses the whole value of a counter while the process
 # is younger than the rule's window.
+#
+# With several shards, `X * on (job, instance) group_left (shard) ticketrail_shard_info or on (job, instance) X` gives X the label `shard`.
 groups:
   - name: ticketrail-cluster
     rules:
@@ -22,11 +24,16 @@ groups:
           summary: "{{ $labels.instance }} does not answer. If another node fails, the cluster may lose its majority"
 
       - alert: TicketrailNoLeader
-        expr: sum by (job) (ticketrail_raft_is_leader) == 0
+        # The last line covers a shard whose nodes are all down.
+        expr: >-
+          sum by (job, shard) (
+            ticketrail_raft_is_leader * on (job, instance) group_left (shard) ticketrail_shard_info or on (job, instance) ticketrail_raft_is_leader
+            or 0 * (last_over_time(ticketrail_shard_info[1d]) and on (job, instance) up == 0)
+          ) == 0
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "No node leads: nothing is confirmed or delivered. `ticketrail cluster status` says why"
+          summary: "No node leads{{ with $labels.shard }} shard {{ . }}{{ end }}: nothing is confirmed or delivered. `ticketrail cluster status` says why"
 
       - alert: TicketrailNotServing
         expr: ticketrail_serving == 0
@@ -43,11 +50,15 @@ groups:
           summary: "{{ $labels.instance }} is unhealthy: do not stop another node. `ticketrail cluster status` says why"
 
       - alert: TicketrailWentOnWithoutVoter
-        expr: max by (job, peer) (ticketrail_raft_went_on_without) > 0
+        expr: >-
+          max by (job, shard, peer) (
+            ticketrail_raft_went_on_without * on (job, instance) group_left (shard) ticketrail_shard_info
+            or on (job, instance) ticketrail_raft_went_on_without
+          ) > 0
         labels: {severity: warning}
         annotations:
           summary: >-
-            The cluster continued without node {{ $labels.peer }} after a reboot. Nothing is lost unless a disk was rolled back to an
+            The cluster continued without node {{ $labels.peer }}{{ with $labels.shard }} of shard {{ . }}{{ end }} after a reboot. Nothing is lost unless a disk was rolled back to an
             older state: start that node, which checks it, or remove it
 
       - alert: TicketrailLeaderChanges
@@ -67,11 +78,15 @@ groups:
 
       - alert: TicketrailReplicaOverdue
         # Fires even for a single entry.
-        expr: max by (job, peer) (ticketrail_raft_peer_overdue_entries) > 0
+        expr: >-
+          max by (job, shard, peer) (
+            ticketrail_raft_peer_overdue_entries * on (job, instance) group_left (shard) ticketrail_shard_info
+            or on (job, instance) ticketrail_raft_peer_overdue_entries
+          ) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} does not catch up: its leader waits for {{ $value }} entries. Do not stop another node"
+          summary: "Node {{ $labels.peer }}{{ with $labels.shard }} of shard {{ . }}{{ end }} does not catch up: its leader waits for {{ $value }} entries. Do not stop another node"
 
       - alert: TicketrailDiverged
         expr: >-
@@ -81,17 +96,25 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}, as the leader, found a node whose state differs from a majority's: that node stops itself"
 
+      - record: ticketrail:recent_undecided_digests
+        expr: >-
+          increase(ticketrail_digests_undecided_total[15m]) > 0
+          or (ticketrail_digests_undecided_total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
+
       - alert: TicketrailDigestsUndecided
         expr: >-
-          sum by (job) (
-            increase(ticketrail_digests_undecided_total[15m]) > 0
-            or (ticketrail_digests_undecided_total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
+          sum by (job, shard) (
+            ticketrail:recent_undecided_digests * on (job, instance) group_left (shard) ticketrail_shard_info
+            or on (job, instance) ticketrail:recent_undecided_digests
           )
-          unless sum by (job) (increase(ticketrail_digests_agreed_total[5m])) > 0
+          unless sum by (job, shard) (
+            increase(ticketrail_digests_agreed_total[5m]) * on (job, instance) group_left (shard) ticketrail_shard_info
+            or on (job, instance) increase(ticketrail_digests_agreed_total[5m])
+          ) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The states of nodes differ, and no majority agrees, so no node stops itself. Start every node that is down"
+          summary: "The states of nodes{{ with $labels.shard }} of shard {{ . }}{{ end }} differ, and no majority agrees, so no node stops itself. Start every node that is down"
 
       - alert: TicketrailStateReplaced
         expr: >-
@@ -111,19 +134,30 @@ groups:
 
       - alert: TicketrailPeerSilent
         # Only the leader hears all other nodes.
-        expr: max by (job, peer) (ticketrail_raft_peer_answer_age_seconds) > 30
+        expr: >-
+          max by (job, shard, peer) (
+            ticketrail_raft_peer_answer_age_seconds * on (job, instance) group_left (shard) ticketrail_shard_info
+            or on (job, instance) ticketrail_raft_peer_answer_age_seconds
+          ) > 30
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} has not answered its leader for {{ $value | humanizeDuration }}"
+          summary: "Node {{ $labels.peer }}{{ with $labels.shard }} of shard {{ . }}{{ end }} has not answered its leader for {{ $value | humanizeDuration }}"
 
       - alert: TicketrailBackupOld
         # Silent if there never was a backup. Only the node that served a backup reports it, and that node may be gone.
-        expr: time() - max by (job) (max_over_time(ticketrail_last_backup_timestamp_seconds[7d])) > 36 * 3600
+        expr: >-
+          time() - (
+            max by (job, shard) (
+              max_over_time(ticketrail_shard_info[7d]) * on (job, instance) group_left
+              max by (job, instance) (max_over_time(ticketrail_last_backup_timestamp_seconds[7d]))
+            ) and on (job, shard) ticketrail_shard_info
+            or on (job) max by (job) (max_over_time(ticketrail_last_backup_timestamp_seconds[7d]))
+          ) > 36 * 3600
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The last backup was taken {{ $value | humanizeDuration }} ago: is your backup job still running?"
+          summary: "The last backup{{ with $labels.shard }} of shard {{ . }}{{ end }} was taken {{ $value | humanizeDuration }} ago: is your backup job still running?"
 
       - alert: TicketrailArchiveFailing
         expr: ticketrail_archive_failing == 1
@@ -133,11 +167,15 @@ groups:
           summary: "{{ $labels.instance }} keeps failing at the archive's {{ $labels.work }}: see `ticketrail archive status`"
 
       - alert: TicketrailRestorePointOld
-        expr: time() - max by (job) (ticketrail_archive_restore_point_timestamp_seconds) > 3 * max by (job) (ticketrail_archive_restore_point_interval_seconds)
+        expr: >-
+          time() - max by (job, shard) (
+            ticketrail_archive_restore_point_timestamp_seconds * on (job, instance) group_left (shard) ticketrail_shard_info
+            or on (job, instance) ticketrail_archive_restore_point_timestamp_seconds
+          ) > on (job) group_left 3 * max by (job) (ticketrail_archive_restore_point_interval_seconds)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The newest restore point is {{ $value | humanizeDuration }} old: see `ticketrail archive status`"
+          summary: "The newest restore point{{ with $labels.shard }} of shard {{ . }}{{ end }} is {{ $value | humanizeDuration }} old: see `ticketrail archive status`"
 
       - alert: TicketrailClockAlarm
         expr: ticketrail_clock_alarm == 1
@@ -473,15 +511,22 @@ groups:
             Group {{ $labels.group }} of {{ $labels.queue }} had {{ $value }} messages fail permanently: `ticketrail dead list` shows why. Redrive them
             before retention deletes them
 
+      # The space of the fullest node that stores the stream.
+      - record: ticketrail:stream_room_bytes
+        expr: >-
+          min by (job, namespace, queue) (
+            0 * ticketrail_stream_bytes + on (job, instance) group_left () (ticketrail_bound_max{bound="disk"} - ticketrail_bound_used{bound="disk"})
+          )
+
       - alert: TicketrailStreamFillsDisk
         # What the stream will still grow by, against the space of the fullest node. It grows for 3 days, or until it reaches a limit.
         expr: >-
           max by (job, namespace, queue) (deriv(ticketrail_stream_bytes[1h])) * 3 * 86400
-            > on (job) group_left min by (job) (ticketrail_bound_max{bound="disk"} - ticketrail_bound_used{bound="disk"})
+            > ticketrail:stream_room_bytes
           unless max by (job, namespace, queue) (deriv(ticketrail_stream_bytes[1h]) * ticketrail_stream_retention_seconds)
-            <= on (job) group_left min by (job) (ticketrail_bound_max{bound="disk"} - ticketrail_bound_used{bound="disk"})
+            <= ticketrail:stream_room_bytes
           unless max by (job, namespace, queue) (ticketrail_stream_retention_bytes - ticketrail_stream_bytes)
-            <= on (job) group_left min by (job) (ticketrail_bound_max{bound="disk"} - ticketrail_bound_used{bound="disk"})
+            <= ticketrail:stream_room_bytes
           unless max by (job, namespace, queue) (deriv(ticketrail_stream_bytes[1h])) <= 0
         for: 30m
         labels: {severity: warning}

@@ -38,7 +38,8 @@ def work(queue: str, results: str = "") -> None:
 @contextlib.contextmanager
 def open_channel(node: Node) -> Iterator[Any]:
     tls = {"ca_certs": tester.CA, "cert_reqs": ssl.CERT_REQUIRED, "server_hostname": node.host}
-    connection = amqp.Connection(f"{node.host}:{node.amqp_port}", ssl=tls, connect_timeout=TIMEOUT_S)
+    address = f"{node.host}:{node.amqp_port}"
+    connection = amqp.Connection(address, virtual_host=tester.VIRTUAL_HOST, ssl=tls, connect_timeout=TIMEOUT_S)
     try:
         connection.connect()
         connection.sock.settimeout(TIMEOUT_S)

@@ -20,6 +20,7 @@ MODES = {"auto": AUTO, "client": CLIENT_ACK, "dups-ok": DUPS_OK, "individual": I
 # A JVM starts slowly on a busy machine. Producers go on until each queue has had so many messages.
 SENT_MIN = 40
 WAIT_MS = TIMEOUT_S * 1000
+CONNECTS_MAX = 30
 OPTIONS = {
     "closeTimeout": WAIT_MS,
     "connectResponseTimeout": WAIT_MS,
@@ -38,7 +39,8 @@ def connect(mode: int) -> Iterator[Any]:
     each += f"&wireFormat.maxInactivityDurationInitalDelay={WAIT_MS}&soTimeout={2 * WAIT_MS}"
     nodes = ",".join(f"ssl://{node.host}:{node.openwire_port}?{each}" for node in tester.nodes())
     # All nodes of its list may have been replaced. Each attempt then waits for each, and must end before the drain.
-    attempts = "maxReconnectAttempts=10&useExponentialBackOff=false&initialReconnectDelay=500"
+    count = CONNECTS_MAX // len(tester.nodes())
+    attempts = f"maxReconnectAttempts={count}&useExponentialBackOff=false&initialReconnectDelay=500"
     address = f"failover:({nodes})?{attempts}&timeout={2 * WAIT_MS}"
     # The library rejects a message whose ack was lost, even if another worker had it since. No history shows that.
     # Transactions need the same check to recognise what is delivered again after a failover.

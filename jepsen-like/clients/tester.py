@@ -22,6 +22,7 @@ _INPUT = open(sys.stdin.fileno(), "rb", buffering=0, closefd=False)
 _CONSTANTS = json.loads(_INPUT.readline())
 FOLDER = Path(_CONSTANTS["folder"])
 CA = str(FOLDER / "ca.pem")
+VIRTUAL_HOST = str(_CONSTANTS["virtual_host"])
 
 _news: dict[str, Any] = json.loads(_INPUT.readline())
 _numbers = itertools.count(int(_CONSTANTS["first_number"]))

@@ -12,11 +12,14 @@ use ticketrail_tests::cluster::NodeId;
 use ticketrail_tls::Connector;
 
 use crate::programs::Python;
+use crate::shard::Shard;
 use crate::testbed::Ports;
 use crate::workloads::exactly_once::INPUTS;
 
 pub(crate) struct Context {
     pub(crate) seed: u64,
+    /// How many shards the cluster has.
+    pub(crate) shards: usize,
     /// All runs use TLS, without which a node accepts no credentials from another host.
     pub(crate) connector: Connector,
     /// Only for workloads of other protocols.
@@ -35,10 +38,12 @@ pub(crate) struct State {
     pub(crate) addresses: BTreeMap<NodeId, String>,
     /// Where each member serves the other protocols.
     pub(crate) ports: BTreeMap<NodeId, Ports>,
-    /// The highest term in which a node has named a leader, and that leader.
-    pub(crate) leadership: (u64, NodeId),
-    /// When each node last confirmed a publish, by the start of that call.
-    pub(crate) served: BTreeMap<NodeId, Micros>,
+    /// The shard of each member, and of each former one.
+    pub(crate) shards: BTreeMap<NodeId, Shard>,
+    /// For each shard: the highest term in which a node has named a leader, and that leader.
+    pub(crate) leadership: BTreeMap<Shard, (u64, NodeId)>,
+    /// When each node last confirmed a publish to each shard, by the start of that call.
+    pub(crate) served: BTreeMap<(NodeId, Shard), Micros>,
     pub(crate) confirmed: usize,
     /// How many of those the workload `jobs` has published.
     pub(crate) jobs: usize,
@@ -56,15 +61,24 @@ pub(crate) enum Phase {
     Done,
 }
 
+impl State {
+    pub(crate) fn members(&self, shard: Shard) -> Vec<NodeId> {
+        let all = self.addresses.keys().copied();
+        all.filter(|id| self.shards[id] == shard).collect()
+    }
+}
+
 impl Context {
     pub(crate) fn new(
         seed: u64,
+        shards: usize,
         connector: Connector,
         python: Option<Python>,
         history: File,
     ) -> Self {
         Self {
             seed,
+            shards,
             connector,
             python,
             began: monotonic_now(),
@@ -88,13 +102,14 @@ impl Context {
     }
 
     pub(crate) fn record(&self, operation: &Operation) {
+        let shard = Shard(operation.shard);
         match (&operation.action, operation.outcome) {
             (Action::Publish { items, .. }, Outcome::Ok) => {
                 let mut state = self.state();
                 state.confirmed += items.iter().filter(|item| !item.refused).count();
                 let inputs = items.iter().filter(|item| item.queue.starts_with(INPUTS));
                 state.inputs += inputs.count();
-                let served = state.served.entry(operation.node).or_default();
+                let served = state.served.entry((operation.node, shard)).or_default();
                 *served = operation.start.max(*served);
             }
             (
@@ -106,7 +121,8 @@ impl Context {
                 _,
             ) => {
                 let mut state = self.state();
-                state.leadership = state.leadership.max((term, leader));
+                let known = state.leadership.entry(shard).or_default();
+                *known = (term, leader).max(*known);
             }
             _ => {}
         }
@@ -127,6 +143,7 @@ impl Context {
             line: 0,
             client: 0,
             node,
+            shard: 0,
             start,
             end: self.now(),
             outcome: error.as_ref().map_or(Outcome::Ok, |_| Outcome::Fail),

@@ -8,9 +8,11 @@
 mod context;
 mod grpc;
 pub mod nemesis;
+pub mod plan;
 pub mod power_cuts;
 pub mod programs;
 pub mod run;
+mod shard;
 pub mod summary;
 pub mod testbed;
 pub mod workloads;

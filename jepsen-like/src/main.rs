@@ -8,11 +8,11 @@ use anyhow::{Context as _, Result, ensure};
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Args, Parser, ValueEnum};
 use ticketrail_jepsen_like::nemesis::Nemesis;
+use ticketrail_jepsen_like::plan::{Plan, name};
 use ticketrail_jepsen_like::programs::KafkaClient;
-use ticketrail_jepsen_like::run::{self, Plan, name};
 use ticketrail_jepsen_like::testbed::Isolation;
 use ticketrail_jepsen_like::workloads::Workload;
-use ticketrail_jepsen_like::{power_cuts, summary};
+use ticketrail_jepsen_like::{power_cuts, run, summary};
 use ticketrail_tests::cluster::program::profile_folder;
 
 /// Tests a real cluster under random faults.
@@ -50,10 +50,13 @@ struct RunArguments {
     /// The run also continues until the workload `exactly-once` has so many inputs: up to 30,000 a minute
     #[arg(long, default_value_t = 0)]
     inputs: usize,
-    /// The size of the cluster: 3 or 5
+    /// The size of the cluster, or of each shard: 3 or 5
     #[arg(long, default_value_t = 3)]
     nodes: u64,
-    /// The traffic, separated by commas. `grpc` stands for all from `queue` to `schedules`
+    /// The number of shards: 1 or 2. With 2, the workloads use namespaces of both through all nodes, and each nemesis hits both
+    #[arg(long, default_value_t = 1)]
+    shards: usize,
+    /// The traffic, separated by commas. `grpc` stands for all from `queue` to `owners`
     #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Workload>(&["all", "grpc"]))]
     workload: Vec<String>,
     /// The library of the workloads `kafka` and `hand-over`. `exactly-once` uses librdkafka, and `java` beside it
@@ -128,6 +131,11 @@ impl RunArguments {
             !self.compose || self.nodes == 3,
             "the compose cluster has three nodes: leave out --nodes"
         );
+        ensure!(matches!(self.shards, 1 | 2), "--shards must be 1 or 2");
+        ensure!(
+            self.shards == 1 || !(self.compose || self.archive),
+            "--compose and --archive test one shard: leave out --shards"
+        );
         let workloads = self.workloads()?;
         ensure!(
             self.jobs == 0 || workloads.contains(&Workload::Jobs),
@@ -146,7 +154,7 @@ impl RunArguments {
         };
         let mut nemeses = Vec::new();
         for nemesis in chosen::<Nemesis>(&self.nemesis) {
-            let Some(obstacle) = nemesis.obstacle(isolation, self.archive) else {
+            let Some(obstacle) = nemesis.obstacle(isolation, self.archive, self.shards) else {
                 nemeses.push(nemesis);
                 continue;
             };
@@ -155,13 +163,14 @@ impl RunArguments {
                 !self.nemesis.contains(&name),
                 "the nemesis `{name}` is not available: {obstacle}"
             );
-            if !self.compose && !nemesis.hits_bucket() {
+            if !self.compose && !nemesis.hits_bucket() && nemesis != Nemesis::SplitShards {
                 eprintln!("warning: the nemesis `{name}` is left out: {obstacle}");
             }
         }
         Ok(Plan {
             minutes: self.minutes,
             nodes: self.nodes,
+            shards: self.shards,
             isolation,
             has_archive: self.archive,
             jobs: self.jobs,
@@ -177,14 +186,13 @@ impl RunArguments {
         let is_named = |word: &str| self.workload.iter().any(|given| given == word);
         let mut workloads = Vec::new();
         for &workload in Workload::value_variants() {
-            let (name, is_possible) = (name(&workload), workload.is_grpc() || !self.compose);
-            ensure!(
-                is_possible || !is_named(&name),
-                "the workload `{name}` is not available: --compose supports `--workload grpc`"
-            );
-            if is_named(&name)
-                || (is_named("all") && is_possible)
-                || (is_named("grpc") && workload.is_grpc())
+            let name = name(&workload);
+            if let Some(obstacle) = workload.obstacle(self.compose, self.shards) {
+                ensure!(
+                    !is_named(&name),
+                    "the workload `{name}` is not available: {obstacle}"
+                );
+            } else if is_named(&name) || is_named("all") || (is_named("grpc") && workload.is_grpc())
             {
                 workloads.push(workload);
             }

@@ -8,6 +8,8 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use ticketrail_tests::cluster::{NodeId, Program, millis, secs};
 use tokio::time::sleep;
 
+use crate::context::State;
+use crate::shard::Shard;
 use crate::testbed::{BucketFault, Impairment, Isolation, Testbed, faketime_library};
 
 /// A kind of fault.
@@ -59,29 +61,40 @@ pub enum Nemesis {
     BucketSlow,
     /// With --archive: a bit flips in all that is read from the bucket
     BucketDamage,
+    /// With --shards 2: the shards cannot reach each other, or one cannot call the other
+    SplitShards,
 }
 
 /// The nodes that a fault hits.
 pub(crate) struct Victims {
     pub(crate) nodes: Vec<NodeId>,
     pub(crate) role: &'static str,
-    /// All members in random order, the victims first.
+    shard: Shard,
+    /// All members of that shard in random order, the victims first.
     order: Vec<NodeId>,
+    /// Whether a fault of the network also hits the links to the other shard. If not, that still relays to a minority.
+    reaches_out: bool,
 }
 
-/// One pass: each nemesis alone, and half as many rounds of two or three together. The upgrade is not part of it.
-pub(crate) fn rounds(nemeses: &[Nemesis], rng: &mut StdRng) -> Vec<Vec<Nemesis>> {
-    let repeatable: Vec<_> = nemeses
-        .iter()
-        .copied()
-        .filter(|nemesis| *nemesis != Nemesis::Upgrade)
-        .collect();
+pub(crate) fn on_each_shard(nemeses: &[Nemesis], shards: usize) -> Vec<(Nemesis, Shard)> {
+    let on_each = |&nemesis| Shard::all(shards).map(move |shard| (nemesis, shard));
+    nemeses.iter().flat_map(on_each).collect()
+}
+
+/// One pass: each nemesis alone on each shard, and half as many rounds of two or three together. The upgrade is not part of it.
+pub(crate) fn rounds(
+    nemeses: &[Nemesis],
+    shards: usize,
+    rng: &mut StdRng,
+) -> Vec<Vec<(Nemesis, Shard)>> {
+    let mut repeatable = on_each_shard(nemeses, shards);
+    repeatable.retain(|(nemesis, _)| *nemesis != Nemesis::Upgrade);
     let mut rounds: Vec<_> = repeatable.iter().map(|nemesis| vec![*nemesis]).collect();
     for _ in 0..repeatable.len() / 2 {
         let count = rng.random_range(2..=3);
         let mut round: Vec<_> = repeatable.sample(rng, count).copied().collect();
         // Setting a quota needs a majority. Flapping ends all other faults of the network.
-        round.sort_by_key(|nemesis| {
+        round.sort_by_key(|(nemesis, _)| {
             (
                 *nemesis != Nemesis::FullQuota,
                 !nemesis.changes_members(),
@@ -89,7 +102,7 @@ pub(crate) fn rounds(nemeses: &[Nemesis], rng: &mut StdRng) -> Vec<Vec<Nemesis>>
             )
         });
         // Two changes of members could destroy a majority of the disks.
-        round.dedup_by(|one, other| one.changes_members() && other.changes_members());
+        round.dedup_by(|(one, _), (other, _)| one.changes_members() && other.changes_members());
         rounds.push(round);
     }
     rounds.shuffle(rng);
@@ -99,10 +112,17 @@ pub(crate) fn rounds(nemeses: &[Nemesis], rng: &mut StdRng) -> Vec<Vec<Nemesis>>
 impl Nemesis {
     /// Why it cannot be used here, if so.
     #[must_use]
-    pub fn obstacle(self, isolation: Isolation, has_archive: bool) -> Option<&'static str> {
+    pub fn obstacle(
+        self,
+        isolation: Isolation,
+        has_archive: bool,
+        shards: usize,
+    ) -> Option<&'static str> {
         match (self, isolation) {
             _ if self.hits_bucket() && !has_archive => Some("it needs --archive"),
             (Self::Upgrade, _) if has_archive => Some("the last release has no archive"),
+            (Self::Upgrade, _) if shards > 1 => Some("the last release has no shards"),
+            (Self::SplitShards, _) if shards == 1 => Some("it needs --shards 2"),
             (Self::Kill | Self::Pause | Self::Vanish, _) => None,
             (_, Isolation::Compose) => Some("--compose supports kill, pause and vanish"),
             (Self::FullDisk, Isolation::Proxies) => Some("it needs root"),
@@ -129,13 +149,10 @@ impl Nemesis {
         )
     }
 
-    /// The leader is the first victim about two times in three.
-    pub(crate) fn victims(
-        self,
-        mut order: Vec<NodeId>,
-        leader: NodeId,
-        rng: &mut StdRng,
-    ) -> Victims {
+    /// All are of one shard. Its leader is the first victim about two times in three.
+    pub(crate) fn victims(self, shard: Shard, state: &State, rng: &mut StdRng) -> Victims {
+        let (_, leader) = state.leadership.get(&shard).copied().unwrap_or_default();
+        let mut order = state.members(shard);
         order.shuffle(rng);
         if rng.random() || self == Self::IsolateLeader {
             order.sort_by_key(|id| *id != leader);
@@ -159,7 +176,8 @@ impl Nemesis {
             | Self::Upgrade
             | Self::BucketAway
             | Self::BucketSlow
-            | Self::BucketDamage => all,
+            | Self::BucketDamage
+            | Self::SplitShards => all,
             Self::AddNode => 0,
         };
         let nodes = order[..count].to_vec();
@@ -170,7 +188,17 @@ impl Nemesis {
             _ if nodes.contains(&leader) => "leader",
             _ => "followers",
         };
-        Victims { nodes, role, order }
+        // Each node of a ring would be cut off from the other shard.
+        let reaches_out = all < state.addresses.len()
+            && self != Self::Ring
+            && (self == Self::SplitShards || rng.random());
+        Victims {
+            nodes,
+            role,
+            shard,
+            order,
+            reaches_out,
+        }
     }
 
     /// Starts the fault. It lasts until [`Testbed::heal`]. `program` is what an upgrade installs.
@@ -182,6 +210,12 @@ impl Nemesis {
         rng: &mut StdRng,
     ) -> Result<()> {
         let Victims { nodes, order, .. } = victims;
+        let (shard, reaches_out) = (victims.shard, victims.reaches_out);
+        let impair = |testbed: &mut Testbed, how, is_hit: &dyn Fn(NodeId, NodeId) -> bool| {
+            let is_within = |from, to| order.contains(&from) && order.contains(&to);
+            let is_hit = |from, to| (reaches_out || is_within(from, to)) && is_hit(from, to);
+            testbed.machines()?.impair(how, is_hit)
+        };
         let crosses = |from, to| nodes.contains(&from) != nodes.contains(&to);
         match self {
             Self::Kill => testbed.kill(nodes).await?,
@@ -189,34 +223,37 @@ impl Nemesis {
             Self::Vanish => testbed.unplug(nodes).await?,
             Self::PowerCut => testbed.machines()?.cut_power(nodes).await?,
             Self::Reboot => testbed.machines()?.shut_down(nodes).await?,
-            Self::Halves | Self::IsolateLeader => {
-                testbed.machines()?.impair(Impairment::Cut, crosses)?
-            }
+            Self::Halves | Self::IsolateLeader => impair(testbed, Impairment::Cut, &crosses)?,
             Self::OneWay => {
                 let outgoing = rng.random();
                 let is_hit = |from, to| nodes[0] == if outgoing { from } else { to };
-                testbed.machines()?.impair(Impairment::NoCalls, is_hit)?;
+                impair(testbed, Impairment::NoCalls, &is_hit)?;
             }
             // In a ring of three all are neighbours, so there the calls go around in one direction only.
-            Self::Ring if order.len() == 3 => testbed
-                .machines()?
-                .impair(Impairment::NoCalls, |from, to| !follows(order, from, to))?,
+            Self::Ring if order.len() == 3 => impair(testbed, Impairment::NoCalls, &|from, to| {
+                !follows(order, from, to)
+            })?,
             Self::Ring => {
                 let is_hit = |from, to| !follows(order, from, to) && !follows(order, to, from);
-                testbed.machines()?.impair(Impairment::Cut, is_hit)?;
+                impair(testbed, Impairment::Cut, &is_hit)?;
             }
             Self::Bridge => {
                 let is_hit =
                     |from, to| crosses(from, to) && ![from, to].contains(&order[nodes.len()]);
-                testbed.machines()?.impair(Impairment::Cut, is_hit)?;
+                impair(testbed, Impairment::Cut, &is_hit)?;
             }
             Self::Slow => {
                 let is_hit = |from, to| nodes.contains(&from) || nodes.contains(&to);
-                testbed.machines()?.impair(Impairment::Slow, is_hit)?;
+                impair(testbed, Impairment::Slow, &is_hit)?;
+            }
+            Self::SplitShards if rng.random() => impair(testbed, Impairment::Cut, &crosses)?,
+            Self::SplitShards => {
+                let is_hit = |from, to| nodes.contains(&from) && crosses(from, to);
+                impair(testbed, Impairment::NoCalls, &is_hit)?;
             }
             Self::Flap => {
                 for _ in 0..5 {
-                    testbed.machines()?.impair(Impairment::Cut, crosses)?;
+                    impair(testbed, Impairment::Cut, &crosses)?;
                     sleep(millis(rng.random_range(100..900))).await;
                     testbed.machines()?.heal_network()?;
                     sleep(millis(rng.random_range(100..500))).await;
@@ -233,13 +270,13 @@ impl Nemesis {
             Self::FullDisk => nodes
                 .iter()
                 .try_for_each(|id| testbed.machines()?.fill_disk(*id))?,
-            Self::FullQuota => testbed.machines()?.fill_quota().await,
+            Self::FullQuota => testbed.machines()?.fill_quota(shard).await,
             Self::BitFlip => {
                 for id in nodes {
                     testbed.machines()?.flip_bits(*id, rng).await?;
                 }
             }
-            Self::AddNode => nodes.push(testbed.machines()?.add_node()?),
+            Self::AddNode => nodes.push(testbed.machines()?.add_node(shard)?),
             Self::RemoveNode => testbed.machines()?.remove_node(nodes[0]).await,
             Self::ReplaceNode => testbed.machines()?.replace_node(nodes[0]).await?,
             Self::BucketAway => testbed.machines()?.fail_bucket(BucketFault::Away)?,

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use clap::ValueEnum;
 use serde_json::json;
-use ticketrail_checker::history::{Action, SECOND};
+use ticketrail_checker::history::{Action, Operation, SECOND};
 use ticketrail_tests::cluster::millis;
 use ticketrail_tests::pages::root;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -19,7 +19,8 @@ use tokio::process::Command;
 use tokio::time::interval;
 
 use crate::context::{Context, Phase};
-use crate::run::name;
+use crate::plan::name;
+use crate::shard::Shard;
 
 /// How many numbers each program has for its messages, clients and leases. The tester's own come first.
 const NUMBERS: u64 = 1_000_000_000;
@@ -96,7 +97,9 @@ async fn converse(context: &Context, words: &str) -> Result<()> {
         .spawn()?;
     let mut input = child.stdin.take().context("it has no input")?;
     let mut output = BufReader::new(child.stdout.take().context("it has no output")?).lines();
+    let shard = Shard::of_ports(context.shards);
     let constants = json!({
+        "virtual_host": if shard == Shard::MAIN { "/" } else { shard.namespace() },
         "began": context.began,
         "first_number": context.unique() * NUMBERS,
         "folder": python.folder,
@@ -106,7 +109,10 @@ async fn converse(context: &Context, words: &str) -> Result<()> {
     loop {
         tokio::select! {
             line = output.next_line() => match line? {
-                Some(line) => context.record(&serde_json::from_str(&line).context(line)?),
+                Some(line) => {
+                    let operation = serde_json::from_str(&line).context(line)?;
+                    context.record(&Operation { shard: shard.0, ..operation });
+                }
                 None => break,
             },
             _ = ticks.tick() => {

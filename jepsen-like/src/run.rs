@@ -7,56 +7,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use clap::ValueEnum;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use ticketrail_checker::history::{Action, Micros, SECOND};
 use ticketrail_tests::cluster::tls::TestCa;
-use ticketrail_tests::cluster::{NodeId, Program, millis, secs};
+use ticketrail_tests::cluster::{millis, secs};
 use ticketrail_tests::pages::root;
-use ticketrail_tests::release::Release;
 use ticketrail_tls::{Connector, Pem, Trust};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
-use crate::nemesis::{Nemesis, rounds};
-use crate::programs::{KafkaClient, Python};
+use crate::nemesis::{Nemesis, on_each_shard, rounds};
+use crate::plan::{Plan, name};
+use crate::programs::Python;
+use crate::shard::Shard;
 use crate::summary::HISTORY;
-use crate::testbed::{
-    Containers, Exit, Isolation, Machines, Testbed, faketime_library, namespaces,
-};
-use crate::workloads::{Load, Workload};
+use crate::testbed::{Exit, Isolation, Testbed, namespaces};
+use crate::workloads::Load;
 
 /// How long a recovery may take. It includes joining nodes, and the 30 s for which rebooted nodes wait for a lost one.
 const RECOVERY_TIMEOUT: Micros = 90 * SECOND;
 /// How much longer than planned a run may take to publish its jobs and its inputs.
 const EXTRA_TIME: Micros = 20 * 60 * SECOND;
-
-/// What to run.
-#[derive(Debug)]
-pub struct Plan {
-    /// No round of faults starts after this time, once each nemesis has had its turn.
-    pub minutes: f64,
-    /// The faults also continue until the workload `jobs` has published so many.
-    pub jobs: usize,
-    /// And until so many inputs of the workload `exactly-once` are confirmed.
-    pub inputs: usize,
-    /// The size of the cluster.
-    pub nodes: NodeId,
-    /// Where the nodes run.
-    pub isolation: Isolation,
-    /// Whether the cluster has an archive, and a stream that is replayed from it.
-    pub has_archive: bool,
-    /// The traffic.
-    pub workloads: Vec<Workload>,
-    /// The library of the workloads for Kafka.
-    pub kafka_client: KafkaClient,
-    /// The faults.
-    pub nemeses: Vec<Nemesis>,
-    /// It decides the faults and their durations, but not the timing of threads and elections.
-    pub seed: u64,
-}
 
 struct Run<'a> {
     plan: &'a Plan,
@@ -101,6 +74,7 @@ pub fn run(plan: &Plan, folder: &Path) -> Result<()> {
         let testbed = plan.start_testbed(ca).await?;
         let context = Arc::new(Context::new(
             plan.seed,
+            plan.shards,
             connector,
             python,
             File::create(folder.join(HISTORY))?,
@@ -124,95 +98,6 @@ pub fn run(plan: &Plan, folder: &Path) -> Result<()> {
         run.context.flush()?;
         result.and(run.testbed.save_logs(folder).await)
     })
-}
-
-/// The name of a workload or nemesis on the command line.
-pub fn name(value: &impl ValueEnum) -> String {
-    value
-        .to_possible_value()
-        .map(|value| value.get_name().to_owned())
-        .unwrap_or_default()
-}
-
-impl Plan {
-    /// The arguments that repeat this run.
-    #[must_use]
-    pub fn command(&self) -> String {
-        fn list<T: ValueEnum + PartialEq>(chosen: &[T], all: &[T]) -> String {
-            match chosen == all {
-                true => "all".to_owned(),
-                false => chosen.iter().map(name).collect::<Vec<_>>().join(","),
-            }
-        }
-        let Self {
-            minutes,
-            nodes,
-            seed,
-            ..
-        } = self;
-        let mut possible = Nemesis::value_variants().to_vec();
-        possible.retain(|it| it.obstacle(self.isolation, self.has_archive).is_none());
-        let workloads = list(&self.workloads, Workload::value_variants());
-        let nemeses = list(&self.nemeses, &possible);
-        let archive = if self.has_archive { " --archive" } else { "" };
-        let flag = match self.isolation {
-            Isolation::Namespaces => "",
-            Isolation::Proxies => " --unprivileged",
-            Isolation::Compose => " --compose",
-        };
-        let jobs = match self.jobs {
-            0 => String::new(),
-            jobs => format!(" --jobs {jobs}"),
-        };
-        let inputs = match self.inputs {
-            0 => String::new(),
-            inputs => format!(" --inputs {inputs}"),
-        };
-        let library = match self.kafka_client == KafkaClient::default() {
-            true => String::new(),
-            false => format!(" --kafka-client {}", name(&self.kafka_client)),
-        };
-        format!(
-            "run --minutes {minutes}{jobs}{inputs} --nodes {nodes}{archive} --workload {workloads}{library} --nemesis {nemeses} --seed {seed}{flag}"
-        )
-    }
-
-    fn cluster(&self) -> String {
-        let place = match self.isolation {
-            Isolation::Namespaces => "in network namespaces",
-            Isolation::Proxies => "behind proxies",
-            Isolation::Compose => "in containers",
-        };
-        format!("{} nodes {place}", self.nodes)
-    }
-
-    fn program(&self) -> Program {
-        match self.isolation {
-            Isolation::Proxies => Program::Faulty,
-            Isolation::Namespaces | Isolation::Compose => Program::Product,
-        }
-    }
-
-    async fn start_testbed(&self, ca: TestCa) -> Result<Testbed> {
-        eprintln!("starting {}", self.cluster());
-        if self.isolation == Isolation::Compose {
-            return Ok(Testbed::Containers(Box::new(Containers::start(&ca).await?)));
-        }
-        let program = match self.nemeses.contains(&Nemesis::Upgrade) {
-            true => Program::Released(Release::NEWEST),
-            false => self.program(),
-        };
-        let faketime = faketime_library().filter(|_| self.nemeses.contains(&Nemesis::Clock));
-        let machines = Machines::start(
-            self.nodes,
-            ca,
-            program,
-            self.isolation == Isolation::Namespaces,
-            faketime,
-            self.has_archive,
-        );
-        Ok(Testbed::Machines(Box::new(machines.await?)))
-    }
 }
 
 impl Run<'_> {
@@ -245,12 +130,9 @@ impl Run<'_> {
     async fn all_rounds(&mut self) -> Result<bool> {
         let end = self.context.now() + (self.plan.minutes * 60e6) as Micros;
         let mut rng = StdRng::seed_from_u64(self.plan.seed);
-        let mut unused = self.plan.nemeses.clone();
-        let mut upcoming = Vec::from_iter(
-            unused
-                .contains(&Nemesis::Upgrade)
-                .then(|| vec![Nemesis::Upgrade]),
-        );
+        let mut unused = on_each_shard(&self.plan.nemeses, self.plan.shards);
+        let upgrade = (Nemesis::Upgrade, Shard::MAIN);
+        let mut upcoming = Vec::from_iter(unused.contains(&upgrade).then(|| vec![upgrade]));
         eprintln!(
             "RECOVERY is the time from the end of the faults until every node serves again. A majority may have served throughout."
         );
@@ -266,7 +148,7 @@ impl Run<'_> {
                 );
             }
             if upcoming.is_empty() {
-                upcoming = rounds(&self.plan.nemeses, &mut rng);
+                upcoming = rounds(&self.plan.nemeses, self.plan.shards, &mut rng);
             }
             let round = upcoming.pop().unwrap_or_default();
             unused.retain(|nemesis| !round.contains(nemesis));
@@ -285,7 +167,7 @@ impl Run<'_> {
         jobs.or((state.inputs < self.plan.inputs).then_some(("inputs", state.inputs)))
     }
 
-    async fn round(&mut self, nemeses: &[Nemesis], rng: &mut StdRng) -> Result<bool> {
+    async fn round(&mut self, nemeses: &[(Nemesis, Shard)], rng: &mut StdRng) -> Result<bool> {
         // One round in ten outlasts the grace period of sessions, and the log that is kept for a lagging node.
         let duration_ms = if rng.random_bool(0.1) {
             10_000
@@ -294,11 +176,9 @@ impl Run<'_> {
         };
         sleep(secs(1)).await;
         let (mut faults, mut texts) = (Vec::new(), Vec::new());
-        for nemesis in nemeses {
+        for &(ref nemesis, shard) in nemeses {
             sleep(millis(rng.random_range(0..1_000))).await;
-            let (_, leader) = self.context.state().leadership;
-            let mut victims =
-                nemesis.victims(self.testbed.addresses().into_keys().collect(), leader, rng);
+            let mut victims = nemesis.victims(shard, &self.context.state(), rng);
             let (start, name) = (self.context.now(), name(nemesis));
             let injected =
                 nemesis.inject(&mut self.testbed, &mut victims, self.plan.program(), rng);
@@ -306,12 +186,16 @@ impl Run<'_> {
                 .await
                 .with_context(|| format!("cannot inject `{name}`"))?;
             self.observe().await?;
-            texts.push(format!("{name}: {} {:?}", victims.role, victims.nodes));
+            let target = match self.plan.shards {
+                1 => victims.role.to_owned(),
+                _ => format!("{} of {}", victims.role, shard.name()),
+            };
+            texts.push(format!("{name}: {target} {:?}", victims.nodes));
             faults.push((
                 start,
                 Action::Fault {
                     nemesis: name,
-                    target: victims.role.to_owned(),
+                    target,
                     nodes: victims.nodes,
                 },
             ));
@@ -333,7 +217,7 @@ impl Run<'_> {
         Ok(recovered)
     }
 
-    /// Ends all faults, and returns whether each member has then confirmed a publish in time.
+    /// Ends all faults, and returns whether each member has then confirmed a publish to each shard in time.
     async fn recover(&mut self) -> Result<bool> {
         let start = self.context.now();
         self.testbed.heal().await?;
@@ -356,17 +240,21 @@ impl Run<'_> {
 
     fn all_served_since(&self, time: Micros) -> Result<()> {
         let state = self.context.state();
-        for id in state.addresses.keys() {
-            ensure!(
-                state.served.get(id) > Some(&time),
-                "node {id} confirms nothing"
-            );
+        for &id in state.addresses.keys() {
+            for shard in Shard::all(self.plan.shards) {
+                ensure!(
+                    state.served.get(&(id, shard)) > Some(&time),
+                    "node {id} confirms nothing in `{}`",
+                    shard.namespace()
+                );
+            }
         }
         Ok(())
     }
 
     /// Tells the clients about the members, and records exits. Returns whether a node has crashed.
     async fn observe(&mut self) -> Result<bool> {
+        self.context.state().shards = self.testbed.shards();
         self.context.state().addresses = self.testbed.addresses();
         self.context.state().ports = self.testbed.ports();
         let mut crashed = false;

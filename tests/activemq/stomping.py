@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import logging
 import queue
+import socket
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -51,7 +52,15 @@ class Stomper(stomp.ConnectionListener, contextlib.AbstractContextManager["Stomp
     def close(self) -> None:
         with contextlib.suppress(StompException, OSError):
             self.call("DISCONNECT")
-        self.stomp.transport.disconnect_socket()
+        # `disconnect_socket` would use OpenSSL's state beside the library's thread, so that thread must end first.
+        transport = self.stomp.transport
+        transport.running = False
+        if tcp := transport.socket:
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(tcp, socket.SHUT_RDWR)
+        if transport.io_thread:
+            transport.io_thread.join(PATIENCE_S)
+        transport.disconnect_socket()
 
     def on_connected(self, frame: Any) -> None:
         self._answers.put(frame)

@@ -14,6 +14,12 @@ from support.relay import Relay
 pytest.register_assert_rewrite("steps")
 
 
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for item in items:
+        if item.path.name.startswith("test_shard"):
+            item.add_marker(pytest.mark.direct("it has shards of its own"))
+
+
 @pytest.fixture(params=PROTOCOLS, ids=lambda protocol: protocol.name)
 def protocol(request: pytest.FixtureRequest) -> type[Client]:
     return request.param

@@ -44,7 +44,7 @@ class Machine(Process):
         self.id, self.config = 0, folder / "ticketrail.toml"
         self.endpoint, self.kafka_address = f"{HOST}:{ports['grpc']}", f"{HOST}:{ports['kafka']}"
         self.port, self.redis_port, self.sqs_port = ports["amqp"], ports["redis"], ports["sqs"]
-        self.kafka_port, self.console_port = ports["kafka"], ports["console"]
+        self.grpc_port, self.kafka_port, self.console_port = ports["grpc"], ports["kafka"], ports["console"]
         self.openwire_port, self.stomp_port = ports["activemq"], ports["stomp"]
         self.mqtt_port, self.servicebus_port = ports["mqtt"], ports["servicebus"]
         (folder / "log").touch()

@@ -44,7 +44,9 @@ class SignOnSite(Site):
         """Returns when a further rule, for a new identity, is in use."""
         marker = new_name("marker")
         self.write(f"{rules}[[providers.company.rules]]\nclaims = {{ sub = '{marker}' }}\nallow = []")
-        wait_for(lambda: self.as_(self.provider.token(marker, groups=None), "whoami").returncode == 0)
+        token = self.provider.token(marker, groups=None)
+        endpoints = {self.node.endpoint, self.node.front.endpoint}
+        wait_for(lambda: all(self.as_(token, "--endpoints", it, "whoami").returncode == 0 for it in endpoints))
 
     def access(self, **token):
         """Of a new identity."""

@@ -18,6 +18,7 @@ from support import objects, wait_for
 from ticketrail.v1.consumer_service_pb2_grpc import ConsumerServiceStub
 
 VALUES = [random.Random(number).randbytes(20_000) for number in range(100)]
+FOR_OPERATORS = pytest.mark.direct("it has no client, and reads what `archive` prints for one shard")
 
 
 @pytest.fixture(params=["folder", pytest.param("seaweed", marks=pytest.mark.seaweed)])
@@ -64,6 +65,7 @@ def test_kafka_and_redis_read_the_archive_and_skip_nothing_while_it_is_away(new_
     with rdkafka.consumer(node, "readers", {"enable.auto.commit": False, "auto.offset.reset": "error"}) as consumer:
         with store.away():
             node.start()
+            cluster.attach_front()
             consumer.assign([TopicPartition("orders", 0, OFFSET_BEGINNING)])
             pipeline = client.pipeline(transaction=False).rpush("jobs", "one")
             pipeline.xreadgroup("readers", "one", {"events": ">"}, count=10, noack=True)
@@ -105,6 +107,7 @@ def test_a_group_keeps_what_a_read_meets_only_in_its_entry(archived, noack):
     cluster, store, client = archived
     with store.away():
         cluster.nodes[0].start()
+        cluster.attach_front()
         transaction = client.pipeline().xgroup_setid("events", "readers", "0")
         transaction.xreadgroup("readers", "one", {"events": ">"}, count=10, noack=noack)
         assert is_refusal(transaction.execute(raise_on_error=False)[1])
@@ -119,6 +122,7 @@ def test_a_range_that_cannot_be_read_costs_no_other_command_its_messages(archive
     cluster, store, client = archived
     with store.away():
         cluster.nodes[0].start()
+        cluster.attach_front()
         pipeline = client.pipeline(transaction=False).rpush("jobs", "one").xrange("events").lpop("jobs")
         pushed, refused, popped = pipeline.execute(raise_on_error=False)
         assert (pushed, popped) == (1, b"one")
@@ -132,6 +136,7 @@ def test_a_pop_leaves_a_dead_letter_that_it_cannot_read(archived):
     cluster, store, client = archived
     (node,) = cluster.nodes
     node.start()
+    cluster.attach_front()
     cluster.cli("queue", "create", "dead")
     client.rpush("dead", "local")
     cluster.cli("group", "create", "events", "failing", "--from=earliest", "--dead-letter=dead")
@@ -164,6 +169,7 @@ def test_readers_that_compete_for_more_than_a_reply_holds_get_each_entry_once(ne
     client.close()
     restore_from_archive(cluster, buckets.Folder(tmp_path))
     node.start()
+    cluster.attach_front()
 
     def read(name):
         replies = iter(lambda: client.xreadgroup("readers", name, {"events": ">"}, noack=True), [])
@@ -184,6 +190,7 @@ def test_a_repeated_receive_fails_as_the_first_did(archived):
     request = ticketrail.ReceiveRequest(queue="events", group="readers", receive_attempt_id="the same")
     with store.away(), grpc.insecure_channel(node.endpoint) as channel:
         node.start()
+        cluster.attach_front()
         client.xgroup_setid("events", "readers", "0")
         for _ in range(2):
             with pytest.raises(grpc.RpcError, match="in the archive"):
@@ -195,6 +202,7 @@ def test_a_reader_is_told_of_a_damaged_pack(archived):
     for pack in store.path.glob("*/packs/*"):
         pack.write_bytes(pack.read_bytes()[:-100] + bytes(100))
     cluster.nodes[0].start()
+    cluster.attach_front()
     with pytest.raises(redis.ResponseError, match="missing or damaged.*archive verify"):
         client.xrange("events", count=1)
 
@@ -209,6 +217,7 @@ def enabled(cluster, store):
     return folder
 
 
+@FOR_OPERATORS
 def test_damage_shows_in_the_status_until_a_verify_is_clean(new_cluster, tmp_path):
     cluster = new_cluster(3)
     (point,) = (enabled(cluster, buckets.Folder(tmp_path)) / "points").iterdir()
@@ -218,11 +227,16 @@ def test_damage_shows_in_the_status_until_a_verify_is_clean(new_cluster, tmp_pat
     for flags in ([], ["--repair"]):
         assert cluster.cli("archive", "verify", *flags, check=False).returncode == 3
         assert "verify fails since" in cluster.cli("archive", "status", check=False).stdout
+        assert "the archive's verify fails since" in cluster.cli("cluster", "status").stdout
+    (status,) = objects(cluster.cli, "cluster", "status")
+    assert {failure["work"] for node in status["nodes"] for failure in node["archive_failures"]} == {"verify"}
     point.write_bytes(intact)
     cluster.cli("archive", "verify")
     cluster.cli("archive", "status")
+    assert "the archive's" not in cluster.cli("cluster", "status").stdout
 
 
+@FOR_OPERATORS
 def test_nothing_waits_once_all_is_uploaded(new_cluster, tmp_path):
     cluster = new_cluster()
     enabled(cluster, buckets.Folder(tmp_path))
@@ -231,12 +245,14 @@ def test_nothing_waits_once_all_is_uploaded(new_cluster, tmp_path):
     assert cluster.nodes[0].view().archive.waiting_bytes > 0
 
 
+@FOR_OPERATORS
 def test_the_folder_of_a_cluster_is_private(new_cluster, tmp_path):
     store = buckets.Folder(tmp_path)
     store.path.chmod(0o755)
     assert enabled(new_cluster(), store).stat().st_mode & 0o777 == 0o700
 
 
+@FOR_OPERATORS
 def test_mistakes_with_a_folder_are_named_with_their_remedy(new_cluster, tmp_path):
     cluster, other, store = new_cluster(), new_cluster(), buckets.Folder(tmp_path)
     folder = enabled(cluster, store)
@@ -265,6 +281,7 @@ def test_mistakes_with_a_folder_are_named_with_their_remedy(new_cluster, tmp_pat
 
 
 @pytest.mark.seaweed
+@FOR_OPERATORS
 def test_a_store_that_cannot_be_used_is_named_with_its_remedy(new_cluster, seaweed):
     wrong = [
         (seaweed.env_of("writer", "a-wrong-secret"), seaweed.url, "refuses the credentials"),

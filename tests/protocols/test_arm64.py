@@ -9,7 +9,7 @@ from steps import remaining
 from support import Cluster, wait_for
 from support.fixtures import ports
 
-pytestmark = [pytest.mark.arm64, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.arm64, pytest.mark.timeout(900), pytest.mark.direct("it compares the nodes of one shard")]
 
 
 def test_it_joins_computes_the_same_state_and_serves_every_protocol(tmp_path, pytestconfig):

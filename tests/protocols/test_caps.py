@@ -63,7 +63,9 @@ def test_clients_connect_while_another_host_has_all_connections(new_cluster):
         # A client of Redis may stay silent.
         for _ in range(cap + 1):
             opened.enter_context(socket.create_connection((node.host, node.redis_port), PATIENCE_S, (host, 0)))
-        wait_for(lambda: node.metric('bound_refusals_total{bound="connections"}') > 0)
-        wait_for(lambda: f"{host} {cap}" in node.log())
+        wait_for(lambda: node.front.metric('bound_refusals_total{bound="connections"}') > 0)
+        wait_for(lambda: f"{host} {cap}" in node.front.log())
         for protocol in PROTOCOLS:
+            # This host may have 10 connections, and a relay keeps a closed one for a moment.
+            wait_for(lambda: node.front.metric('connections{listener="clients"}') <= cap + 2)
             round_trip(protocol.on_one_connection(), Access(node))

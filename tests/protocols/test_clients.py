@@ -5,8 +5,13 @@ from support import objects, wait_for
 from support.relay import Relay
 
 
+def of_owner(cluster, *arguments):
+    """A connection of gRPC or HTTP is also a client of the node that relays it."""
+    return [one for one in objects(cluster.cli, *arguments) if one.get("shard") != "front"]
+
+
 def listed(cluster, *options):
-    return objects(cluster.cli, "cluster", "clients", *options)
+    return of_owner(cluster, "cluster", "clients", *options)
 
 
 def test_it_shows_a_publisher_with_its_destination(protocol, cluster, node, queue, relay, relayed):
@@ -47,4 +52,6 @@ def test_an_operator_closes_one_connection(protocol, cluster, node, queue, clien
         wait_for(lambda: observer.stats(queue).in_flight == 0)
     assert sorted(client.remaining()) == ["after", "before", "job"]
     entries = [one for one in objects(cluster.cli, "audit") if one["action"] == "CloseConnection"]
-    assert sum(link.address in str(entry) for entry in entries) == 1, entries
+    # If a relay closes first, the owner finds nothing to close.
+    shards = [entry.get("shard") for entry in entries if link.address in str(entry)]
+    assert len(shards) == len(set(shards)) > 0, entries

@@ -8,10 +8,13 @@ import pytest
 from adapters import PROTOCOLS, Access, new_name
 from adapters.amqp import Amqp
 from adapters.grpc import Grpc
+from adapters.kafka import RawKafka
 from adapters.mqtt import Mqtt
 from adapters.redis import Redis
 from adapters.servicebus import ServiceBus
 from device import Device
+from members import Member, form
+from raw import Error, ok
 from steps import new_user, refused, round_trip
 from support import Site, wait_for
 from support.fixtures import ports
@@ -73,6 +76,27 @@ def test_a_client_works_in_its_home_and_leaves_when_that_changes(protocol, site,
         # That adapter watches its acknowledgement through gRPC, in `default`.
         if protocol is not Mqtt:
             worker.finish()
+
+
+def test_a_kafka_member_commits_no_offset_of_its_old_home(site, home):
+    user = resident(site, home)
+    site.cli("user", "allow", user.user, "configure,consume,peek", "*")
+    topic = RawKafka.create(user)
+    with RawKafka(user, topic) as old:
+        (member,) = form(Member(old.raw, topic, topic))
+    site.cli("user", "update", user.user, "--home=", "--force")
+    with RawKafka(user, topic) as new:
+        member.raw = raw = new.raw
+        raw.create(topic)
+        # aiokafka repeats a refused commit without its membership.
+        assert member.commit(20) == raw.commit(topic, topic, 20).error_code == Error.UNKNOWN_MEMBER_ID
+        assert raw.position(topic, topic) == -1
+
+        # One that was a member here may do so, as on Kafka.
+        (member,) = form(Member(raw, topic, topic))
+        ok(member.leave())
+        assert member.commit(1) == Error.UNKNOWN_MEMBER_ID
+        ok(raw.commit(topic, topic, 1))
 
 
 @pytest.mark.parametrize("protocol", NAMING_ONE, ids=lambda protocol: protocol.name)

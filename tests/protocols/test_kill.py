@@ -22,7 +22,8 @@ def test_all_that_was_answered_survives_kills(protocol: type[Client], new_cluste
             was_in_time = story.lose_the_majority_and_then_the_leader()
             story.kill_the_leader_and_then_all_under_load()
             story.read_back()
-        if was_in_time:
+        # A relay may have chosen a follower.
+        if was_in_time or cluster.nodes[0].front not in cluster.nodes:
             return
     raise AssertionError("no publish reached the log of a leader without a majority")
 

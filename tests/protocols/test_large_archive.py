@@ -80,6 +80,7 @@ def check(bodies, numbers):
 
 
 @pytest.mark.seaweed
+@pytest.mark.direct("it is about the disks of one shard")
 @pytest.mark.timeout(1_200)
 def test_a_stream_is_six_times_as_large_as_the_disks(large, seaweed, pool):
     large.cli("archive", "enable", seaweed.url, "--keep-local=64MiB")

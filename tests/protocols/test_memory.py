@@ -5,10 +5,12 @@ import functools
 import resource
 import select
 import time
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import pytest
 from adapters import PROTOCOLS, Access
+from adapters.servicebus import ServiceBus
 from stalls import BACKLOG, LARGE, Readers, Senders, fill
 from steps import round_trip
 from support import Cluster, wait_for
@@ -41,7 +43,14 @@ def limit(size):
 
 
 def used(node):
-    return sum(node.metric(f'bound_used{{bound="{bound}"}}') for bound in (*PARTS, "publish_bytes"))
+    """A relay holds a request of SQS until it is whole."""
+    series = [f'bound_used{{bound="{bound}"}}' for bound in (*PARTS, "publish_bytes")]
+    return sum(one.metric(name) for one in {node, node.front} for name in series)
+
+
+def skip_unless_it_holds_memory(stalled, protocol, config):
+    if config.getoption("relayed") and stalled is Readers and not protocol.is_multiplexed:
+        pytest.skip("the kernel's buffers for its tunnel take the whole backlog, so no node holds it")
 
 
 @pytest.fixture(scope="module")
@@ -84,7 +93,8 @@ def test_each_bound_is_a_part_of_the_limit(new_cluster):
 
 
 @STALLS
-def test_the_memory_of_a_stalled_client_is_counted_until_it_leaves(protocol, cluster, node, stalled):
+def test_the_memory_of_a_stalled_client_is_counted_until_it_leaves(protocol, cluster, node, stalled, pytestconfig):
+    skip_unless_it_holds_memory(stalled, protocol, pytestconfig)
     with stalled(protocol, cluster) as client:
         client.wait_until_stalled()
         wait_for(lambda: used(node) >= len(LARGE) / 2)
@@ -92,7 +102,8 @@ def test_the_memory_of_a_stalled_client_is_counted_until_it_leaves(protocol, clu
 
 
 @STALLS
-def test_stalled_clients_are_closed_when_others_wait_for_their_memory(protocol, new_cluster, stalled):
+def test_stalled_clients_are_closed_when_others_wait_for_their_memory(protocol, new_cluster, stalled, pytestconfig):
+    skip_unless_it_holds_memory(stalled, protocol, pytestconfig)
     # What earlier tests have stored would take most of this limit.
     cluster = new_cluster(config=limit(LIMIT_BYTES))
     (node,) = cluster.nodes
@@ -102,12 +113,39 @@ def test_stalled_clients_are_closed_when_others_wait_for_their_memory(protocol, 
         if not protocol.is_multiplexed:
             wait_for(crowd.closed, within=STALL_MAX_S / 3)
         assert used(node) < FOR_CLIENTS_BYTES * 0.4
-        round_trip(protocol, Access(node), LARGE)
+        round_trip(protocol.with_long_leases(), Access(node), LARGE)
     wait_for(lambda: used(node) < len(LARGE) / 2)
 
 
+def test_service_bus_sends_no_message_whose_lock_ran_out_while_it_waited_for_memory(new_cluster, pytestconfig):
+    skip_unless_it_holds_memory(Readers, ServiceBus, pytestconfig)
+    cluster = new_cluster(config=limit(LIMIT_BYTES))
+    (node,) = cluster.nodes
+    # Stalled readers keep their memory for 3 s.
+    cluster.cli("queue", "create", "brief", "--lease=2s")
+    full_at = []
+
+    def is_full():
+        now = time.time()
+        if full := node.metric('bound_used{bound="output_bytes"}') >= node.metric('bound_max{bound="output_bytes"}'):
+            full_at.append(now)
+        return full
+
+    with ServiceBus(Access(node), "brief") as client, ThreadPoolExecutor(1) as pool:
+        call = pool.submit(client.take)
+        wait_for(client.is_waiting)
+        # Enough to fill the output, and too few to fill `answer_bytes`.
+        with Readers(ServiceBus, cluster, 12):
+            wait_for(is_full)
+            client.publish(LARGE)
+            wait_for(lambda: call.done() or not is_full())
+            assert call.result() == LARGE
+        assert client.message.locked_until_utc.timestamp() > full_at[-1]
+
+
 @pytest.mark.parametrize("protocol", [one for one in PROTOCOLS if one.answers_in_one_piece], ids=lambda one: one.name)
-def test_a_small_answer_does_not_wait_behind_stalled_readers(protocol, new_cluster):
+def test_a_small_answer_does_not_wait_behind_stalled_readers(protocol, new_cluster, pytestconfig):
+    skip_unless_it_holds_memory(Readers, protocol, pytestconfig)
     cluster = new_cluster(config=limit(LIMIT_BYTES))
     (node,) = cluster.nodes
     with Readers(protocol, cluster, TOO_MANY) as crowd:

@@ -18,6 +18,8 @@ from support import PATIENCE_S, Process, wait_for
 # The provider's page names a stylesheet on the internet.
 FLAGS = ["--headless", "--no-sandbox", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
 
+pytestmark = pytest.mark.direct("it is about a provider; test_single_sign_on.py relays such logins")
+
 
 class Chromium(Process):
     """Steered by WebDriver."""

@@ -3,6 +3,7 @@
 import shutil
 
 import buckets
+import pytest
 import rdkafka
 import redis
 import ticketrail
@@ -53,6 +54,7 @@ def connect(node):
     return redis.Redis(node.host, node.redis_port, socket_timeout=60)
 
 
+@pytest.mark.direct("its clients must read at one node of three, and a relay chooses any")
 def test_pages_serve_readers_groups_new_nodes_and_retention(new_cluster, tmp_path):
     cluster = new_cluster(3)
     node = cluster.follower()
@@ -110,6 +112,7 @@ def test_pages_are_in_restore_points_and_backups(new_cluster, tmp_path):
         shutil.rmtree(node.data)
         assert f"{3 * COUNT:,} messages" in cluster.cli("restore", f"--from={source}", *node.flags).stdout
         node.start()
+        cluster.attach_front()
         assert node.metric("index_pages") >= PAGES_MIN
         check_reads(cluster, node, client, ids)
 

@@ -16,6 +16,7 @@ CALL_MAX_S = 10
 
 
 @pytest.mark.slow
+@pytest.mark.direct("the manual sets up one shard")
 @pytest.mark.timeout(900)
 def test_the_procedures_in_a_row_lose_only_what_came_after_the_backup(tmp_path_factory):
     with Operator(tmp_path_factory.mktemp("manual")) as operator:

@@ -99,7 +99,7 @@ def test_the_list_of_clients_and_the_audit_log_have_the_headers_address(
 @pytest.mark.parametrize("mistake", MISTAKES_OF_PROXIES)
 def test_a_proxy_must_send_exactly_one_header(protocol, node, mistake):
     assert_turned_away(protocol, node, PROXY, MISTAKES_OF_PROXIES[mistake])
-    wait_for(lambda: "proxy_protocol_from" in node.log())
+    wait_for(lambda: "proxy_protocol_from" in node.front.log())
 
 
 @pytest.mark.slow
@@ -107,9 +107,9 @@ def test_a_proxy_must_send_exactly_one_header(protocol, node, mistake):
 def test_the_log_names_the_setting_for_each_mistake(protocol, new_cluster, mistake):
     # A node does not repeat a warning soon.
     (node,) = new_cluster(config=CONFIG).nodes
-    before = len(node.log())
+    before = len(node.front.log())
     assert_turned_away(protocol, node, PROXY, MISTAKES_OF_PROXIES[mistake])
-    wait_for(lambda: "proxy_protocol_from" in node.log()[before:])
+    wait_for(lambda: "proxy_protocol_from" in node.front.log()[before:])
 
 
 @pytest.mark.parametrize("header", [v1, v2])

@@ -26,6 +26,7 @@ def test_a_client_goes_on_from_the_backup(protocol, new_cluster):
     shutil.rmtree(node.data)
     cluster.cli("restore", "--from=nightly", *node.flags)
     node.start()
+    cluster.attach_front()
     with protocol(access, queue) as client:
         client.publish("after the restore")
     assert remaining(protocol, access, queue) == ["finished after", "waiting", "after the restore"]

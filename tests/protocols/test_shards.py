@@ -4,16 +4,24 @@ import base64
 import contextlib
 import json
 import os
+import signal
 import subprocess
+from pathlib import Path
 from types import SimpleNamespace
 
+import grpc
 import pytest
+import ticketrail
 from adapters import Access, new_name
 from adapters.amqp import Amqp
+from adapters.amqp1 import Amqp1
 from adapters.client import WAIT_S
 from adapters.grpc import Grpc
 from adapters.mqtt import Mqtt
+from adapters.openwire import OpenWire
 from adapters.redis import Redis
+from adapters.servicebus import ServiceBus
+from adapters.stomp import Stomp
 from confluent_kafka.admin import AdminClient
 from providers import Provider
 from single_sign_on import SignOnSite
@@ -23,6 +31,7 @@ from support.cluster import program
 from support.fixtures import ports
 from support.shards import added, new_shard
 from test_home import queues, resident
+from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
 
 
 @pytest.fixture(scope="module")
@@ -109,6 +118,17 @@ def test_the_owner_sees_the_address_of_the_client_and_its_limit_on_connections(s
             Amqp(user._replace(node=site.node), "other").close()
 
 
+def test_a_login_that_only_the_owner_refuses_ends_with_its_reason(site, events, pool):
+    def check(protocol):
+        user = new_user(site)
+        site.cli("user", "update", user.user, "--max-connections=1")
+        with Amqp(user, ""), refused(protocol, "has reached its limit of connections"):
+            protocol.create(user._replace(node=events))
+
+    # Each waits some seconds for a free place.
+    list(pool.map(check, [Amqp, Amqp1, OpenWire, Redis]))
+
+
 def test_scram_logs_in_through_a_relay(site, user):
     login = {"sasl.mechanism": "SCRAM-SHA-256", "sasl.username": user.user, "sasl.password": user.token}
     admin = AdminClient(site.librdkafka() | login | {"bootstrap.servers": user.node.kafka_address})
@@ -152,18 +172,27 @@ def test_each_node_lists_the_namespaces_of_all_with_their_labels(site, events, c
         assert (labels[clicks], labels["default"]) == ({"team": "growth"}, {"team": "platform"})
 
 
-def test_a_connection_of_redis_stays_with_the_shard_of_its_first_database(site, events, admin):
+def test_redis_takes_its_login_along_to_a_second_shard(site, clicks, user):
     site.cli("namespace", "create", "db3", "--shard", "events")
-    with Redis(admin, "jobs") as client, contextlib.closing(client.redis.client()) as one:
+    site.cli("user", "allow", user.user, "configure,publish", "allowed", "--namespace=db3")
+    with Redis(user, user.user) as client, contextlib.closing(client.redis.client()) as one:
+        assert one.llen(user.user) == 0
         one.select(3)
-        with one.pipeline() as pipeline:
-            assert pipeline.ping().execute() == [True]
-        assert one.rpush("jobs", "a") == 1
-        one.select(0)
-        with refused(Redis, "another shard"):
-            one.llen("jobs")
-        one.select(3)
-        assert one.lrange("jobs", 0, -1) == ["a"]
+        assert one.rpush("allowed", "a") == 1
+        with refused(Redis, Redis.without_right):
+            one.rpush("forbidden", "a")
+
+
+def test_a_link_of_service_bus_is_refused_once_its_token_has_a_home_in_another_shard(site, clicks):
+    first, second = new_user(site), resident(site, clicks)
+    with ServiceBus(first, ServiceBus.create(first)) as client:
+        client.publish("on main")
+        client.access, link = second, client.sender._handler
+        link._cbs_authenticator.update_token()
+        with refused(ServiceBus):
+            wait_for(lambda: client.publish("still on main"))
+    # The SDK drops the text.
+    assert "in another shard than this connection" in site.node.log()
 
 
 @pytest.fixture
@@ -185,7 +214,7 @@ def test_a_shard_is_added_used_and_removed(main):
         assert "created" in shard.cli("namespace", "create", "clicks", "--shard=events").stdout
         assert "cannot move" in refusal(main, "namespace", "create", "clicks", "--shard=main")
         assert "`clicks`" in refusal(main, "shard", "remove", "events")
-        assert "cannot have backups" in refusal(main, "backup", "--to", main.folder / "part")
+        assert "cannot be removed" in refusal(main, "shard", "remove", "main")
         listed = map(json.loads, shard.cli("--output=json", "shard", "list").stdout.splitlines())
         assert {it["name"]: it["namespaces"] for it in listed} == {"main": ["default"], "events": ["clicks"]}
 
@@ -259,7 +288,7 @@ def test_a_relay_follows_the_leader_and_the_members_of_a_shard(main):
                 leader.start()
         assert main.cli("consume", "jobs", "--count=3", namespace="clicks").stdout.split()[1::2] == ["0", "1", "2"]
         gone = shard.follower()
-        shard.cli("cluster", "remove", gone.id)
+        main.cli("cluster", "--shard=events", "remove", gone.id)
         wait_for(lambda: gone.endpoint not in main.cli("shard", "list").stdout)
 
 
@@ -301,3 +330,68 @@ def test_nodes_with_data_do_not_become_a_shard(main, new_cluster):
     node.launch()
     wait_for(lambda: "have served clients" in refusal(main, "shard", "create", "events", "--peer", node.peer))
     assert "events" not in main.cli("shard", "list").stdout
+
+
+def test_a_lagging_node_of_the_former_owner_does_not_deny_a_namespace(main):
+    with added(new_shard(main, "events", nodes=3), main.cli) as shard:
+        main.cli("namespace", "create", "clicks", "--shard=events")
+        lagging, leader = shard.follower(), shard.leader()
+        with grpc.insecure_channel(lagging.endpoint) as channel:
+            topology = TopologyServiceStub(channel)
+            topology.GetNamespace(ticketrail.GetNamespaceRequest(name="clicks"), timeout=PATIENCE_S)
+            lagging.freeze()
+            shard.cli("--endpoints", leader.endpoint, "namespace", "delete", "clicks")
+            main.cli("namespace", "create", "clicks", "--shard=main")
+            main.cli("queue", "create", "jobs", namespace="clicks")
+            request = ticketrail.GetQueueRequest(namespace="clicks", name="jobs")
+            call = topology.GetQueue.future(request, timeout=PATIENCE_S)
+            lagging.process.send_signal(signal.SIGCONT)
+            assert call.code() != grpc.StatusCode.NOT_FOUND, call.details()
+
+
+def test_a_node_that_has_yet_to_learn_of_the_shards_does_not_deny_their_queues(new_cluster, pool):
+    main = new_cluster(nodes=3)
+    (behind := main.follower()).kill()
+    others = [node for node in main.nodes if node is not behind]
+    with added(new_shard(main, "events"), main.cli):
+        main.cli("namespace", "create", "clicks", "--shard=events")
+        main.cli("queue", "create", "jobs", namespace="clicks")
+        for node in others:
+            node.freeze()
+        behind.launch()
+        with grpc.insecure_channel(behind.endpoint, [("grpc.max_reconnect_backoff_ms", 100)]) as channel:
+            grpc.channel_ready_future(channel).result(PATIENCE_S)
+            get_queue, request = TopologyServiceStub(channel).GetQueue, {"namespace": "clicks", "name": "jobs"}
+
+            def ask():
+                return get_queue.future(ticketrail.GetQueueRequest(**request), timeout=PATIENCE_S)
+
+            early, stomp = ask(), pool.submit(Stomp, Access(behind), "jobs")
+            wait_for(lambda: stomp.done() or behind.metric('client_connections{protocol="stomp"}'))
+            for node in others:
+                node.process.send_signal(signal.SIGCONT)
+            assert early.code() in (grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE), early.details()
+            wait_for(lambda: ask().code() == grpc.StatusCode.OK)
+            assert "operator" not in repr(stomp.exception())
+
+
+def test_a_relay_opens_few_tunnels_to_a_node_at_a_time(new_cluster):
+    main = new_cluster()
+    with added(new_shard(main, "events"), main.cli) as events, contextlib.ExitStack() as opened:
+        (owner,) = events.nodes
+        main.cli("namespace", "create", "clicks", "--shard=events")
+        own_connection, request = [("grpc.use_local_subchannel_pool", 1)], {"namespace": "clicks", "name": "jobs"}
+        channels = [opened.enter_context(grpc.insecure_channel(main.endpoints, own_connection)) for _ in range(100)]
+        owner.freeze()
+        opened.callback(owner.process.send_signal, signal.SIGCONT)
+        stubs, counts = map(TopologyServiceStub, channels), []
+        calls = [stub.GetQueue.future(ticketrail.GetQueueRequest(**request), timeout=PATIENCE_S) for stub in stubs]
+
+        def are_refused():
+            established = f":{int(owner.peer.rpartition(':')[2]):04X} 01 "
+            counts.append(Path("/proc/net/tcp").read_text().count(established))
+            return all(call.done() for call in calls)
+
+        wait_for(are_refused)
+        assert {call.code() for call in calls} == {grpc.StatusCode.UNAVAILABLE}
+        assert 16 <= max(counts) < 50

@@ -86,20 +86,23 @@ type ClusterServiceClient interface {
 	// Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
 	VerifyArchive(ctx context.Context, in *VerifyArchiveRequest, opts ...grpc.CallOption) (*VerifyArchiveResponse, error)
 	// Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
-	// A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+	// After a restore of that shard or of `main`, it attaches the group again. A call that was interrupted can be repeated.
 	//
-	// Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
-	// until all nodes run release 0.5.0.
+	// The other calls of this service concern the shard of the node that answers. With the metadata `ticketrail-shard: NAME`, they go to a
+	// node of that shard. With several shards, Backup, EnableArchive and DisableArchive need it; SetTlsPolicy is for all shards.
+	//
+	// Errors: SHARD_NOT_READY if those nodes are not such a group, or the one that they replace still answers; NO_LEADER if they do not
+	// answer; NOT_YET until all nodes run release 0.5.0.
 	CreateShard(ctx context.Context, in *CreateShardRequest, opts ...grpc.CallOption) (*CreateShardResponse, error)
-	// Removes a shard that owns no namespace. Its nodes then stop.
+	// Removes a shard that owns no namespace, or one that is lost. Its nodes then stop.
 	//
-	// Errors: INVALID_FIELD.
+	// Errors: SHARD_NOT_FOUND; SHARD_NOT_READY.
 	RemoveShard(ctx context.Context, in *RemoveShardRequest, opts ...grpc.CallOption) (*RemoveShardResponse, error)
-	// Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+	// Lists the shards as this node knows them, with their nodes and namespaces. A cluster begins with one, `main`.
 	ListShards(ctx context.Context, in *ListShardsRequest, opts ...grpc.CallOption) (*ListShardsResponse, error)
 	// Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
 	//
-	// Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+	// Errors: SHARD_NOT_FOUND; SHARD_NOT_READY if another shard has the namespace.
 	PlaceNamespace(ctx context.Context, in *PlaceNamespaceRequest, opts ...grpc.CallOption) (*PlaceNamespaceResponse, error)
 }
 
@@ -401,20 +404,23 @@ type ClusterServiceServer interface {
 	// Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
 	VerifyArchive(context.Context, *VerifyArchiveRequest) (*VerifyArchiveResponse, error)
 	// Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
-	// A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+	// After a restore of that shard or of `main`, it attaches the group again. A call that was interrupted can be repeated.
 	//
-	// Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
-	// until all nodes run release 0.5.0.
+	// The other calls of this service concern the shard of the node that answers. With the metadata `ticketrail-shard: NAME`, they go to a
+	// node of that shard. With several shards, Backup, EnableArchive and DisableArchive need it; SetTlsPolicy is for all shards.
+	//
+	// Errors: SHARD_NOT_READY if those nodes are not such a group, or the one that they replace still answers; NO_LEADER if they do not
+	// answer; NOT_YET until all nodes run release 0.5.0.
 	CreateShard(context.Context, *CreateShardRequest) (*CreateShardResponse, error)
-	// Removes a shard that owns no namespace. Its nodes then stop.
+	// Removes a shard that owns no namespace, or one that is lost. Its nodes then stop.
 	//
-	// Errors: INVALID_FIELD.
+	// Errors: SHARD_NOT_FOUND; SHARD_NOT_READY.
 	RemoveShard(context.Context, *RemoveShardRequest) (*RemoveShardResponse, error)
-	// Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+	// Lists the shards as this node knows them, with their nodes and namespaces. A cluster begins with one, `main`.
 	ListShards(context.Context, *ListShardsRequest) (*ListShardsResponse, error)
 	// Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
 	//
-	// Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+	// Errors: SHARD_NOT_FOUND; SHARD_NOT_READY if another shard has the namespace.
 	PlaceNamespace(context.Context, *PlaceNamespaceRequest) (*PlaceNamespaceResponse, error)
 	mustEmbedUnimplementedClusterServiceServer()
 }

@@ -57,7 +57,7 @@ type ConsumerServiceClient interface {
 	Receive(ctx context.Context, in *ReceiveRequest, opts ...grpc.CallOption) (*ReceiveResponse, error)
 	// Settles deliveries by their receipts. Each item has its own outcome: the batch is not atomic. Safe to repeat.
 	//
-	// After these errors, nothing of the batch was done:
+	// After these errors, nothing of the batch was done, except for items in another shard than that of the refused one:
 	//
 	//   - INVALID_ARGUMENT INVALID_FIELD with the field `items[i].receipt`: it is not a receipt, it is from before a restore, or it
 	//     belongs to another queue or namespace than the request names.
@@ -198,7 +198,7 @@ type ConsumerServiceServer interface {
 	Receive(context.Context, *ReceiveRequest) (*ReceiveResponse, error)
 	// Settles deliveries by their receipts. Each item has its own outcome: the batch is not atomic. Safe to repeat.
 	//
-	// After these errors, nothing of the batch was done:
+	// After these errors, nothing of the batch was done, except for items in another shard than that of the refused one:
 	//
 	//   - INVALID_ARGUMENT INVALID_FIELD with the field `items[i].receipt`: it is not a receipt, it is from before a restore, or it
 	//     belongs to another queue or namespace than the request names.

@@ -293,7 +293,7 @@ type PartitionPosition struct {
 	FirstOffset uint64 `protobuf:"varint,3,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
 	// The offset that the partition's next record gets.
 	EndOffset uint64 `protobuf:"varint,4,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
-	// The number of retained offsets from `offset` on, including gaps; 0 before the first commit.
+	// The number of messages from `offset` on, up to the first of an open transaction; 0 before the first commit.
 	Lag uint64 `protobuf:"varint,5,opt,name=lag,proto3" json:"lag,omitempty"`
 }
 

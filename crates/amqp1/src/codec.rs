@@ -25,7 +25,7 @@ pub const AMQP1: Wire = Wire {
     has_jms_messages: false,
     connection_time_min: Duration::ZERO,
     upkeep: None,
-    turn_away: |_| Vec::new(),
+    turn_away: Endpoint::turn_away,
 };
 
 /// Serves the links that it claims, and calls the broker by itself.

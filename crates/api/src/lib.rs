@@ -42,6 +42,8 @@ pub mod v1 {
 /// The maximum stored size of the failure reason that a consumer sends with a nack or a reject.
 pub const REASON_BYTES_MAX: usize = 256;
 
+/// The metadata key with which a call about the cluster names its shard.
+pub const SHARD_METADATA: &str = "ticketrail-shard";
 /// The metadata key with which the leader marks its answers. Its value is [`LEADER_QUIET`] or `busy`.
 pub const LEADER_METADATA: &str = "ticketrail-leader";
 /// The value of [`LEADER_METADATA`] while the cluster delivers so little that the leader can serve all consumers.

@@ -202,6 +202,10 @@ reasons! {
     TlsNotReady = "TLS_NOT_READY" => FailedPrecondition,
     /// There is no archive, or its bucket cannot be used.
     ArchiveNotReady = "ARCHIVE_NOT_READY" => FailedPrecondition,
+    /// The cluster has no shard of this name.
+    ShardNotFound = "SHARD_NOT_FOUND" => NotFound,
+    /// The shard cannot be added, removed or given this namespace as things are.
+    ShardNotReady = "SHARD_NOT_READY" => FailedPrecondition,
     /// The login is wrong, or there is none and `anonymous` lacks the right; metadata `login`.
     NotLoggedIn = "NOT_LOGGED_IN" => Unauthenticated,
     /// The user lacks a right; metadata `user`, `right`, `namespace`, `name` and `group`.

@@ -156,6 +156,7 @@ pub use runtime::host::{Buffered, Host, Step};
 pub use runtime::when_woken::WhenWoken;
 pub use runtime::{Enclose, Entropy, WallClockSource};
 pub use schedules::ChangedSchedule;
+pub use shards::not_attached;
 pub use start::{BrokerConfig, StartError};
 pub use streams::groups::SeekResult;
 pub use streams::position::StartPosition;

@@ -11,15 +11,19 @@
 //! | `ports` | which protocol a node serves at which address |
 //! | `serve` | `ticketrail serve` |
 //! | `restore_point` | the point of an archive that `ticketrail restore` starts from |
-//! | `backup` | `ticketrail backup` and `ticketrail restore` |
+//! | `backup_folder` | what a backup's folder has, and how that is shown |
+//! | `backup` | `ticketrail backup` |
+//! | `restore` | `ticketrail restore` |
 //!
 //! Start reading at `serve.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod backup;
+mod backup_folder;
 mod environment;
 mod logging;
 mod ports;
+mod restore;
 mod restore_point;
 mod serve;
 
@@ -35,7 +39,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SERVER: Server = Server {
     backup: |context, args| Box::pin(backup::run(context, args)),
-    restore: |show, args| Box::pin(backup::restore(show, args)),
+    restore: |show, args| Box::pin(restore::restore(show, args)),
     check_config: serve::check_config,
     new_token: ticketrail_server::new_token,
     new_signing_key: ticketrail_server::new_signing_key,

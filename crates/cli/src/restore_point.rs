@@ -51,7 +51,11 @@ pub(crate) async fn choose(
     let oldest = BTreeMap::from_iter(all.iter().rev().map(|(point, _)| (folder_of(point), point)));
     let folder = match folder {
         _ if all.is_empty() => {
-            let why = "has no restore point: give the URL of `archive enable`, without a cluster's folder";
+            let of = config.shard.as_ref().map(|it| format!(" of shard `{it}`"));
+            let why = format!(
+                "has no restore point{}: give the URL of `archive enable`, without a cluster's folder",
+                of.unwrap_or_default()
+            );
             return Err(Failure::Local(format!("`{url}` {why}")));
         }
         Some(folder) if newest.contains_key(folder) => folder.to_owned(),

@@ -15,6 +15,6 @@ fn every_type_stays_send_sync_and_unpin() {
         KeptMessage KnownNode Labelled Leased Login LoginActivity Message NodeRow NodeState OpenedProducer Overview Producer
         ProducerBuilder Publication Published Publishing QueueOptions QueueRow Reason Receipt RefusedItem Setbacks Settlement
         ResumePosition Settling StreamPosition StreamReader Target Transacted Transaction Wanted Watcher WorkSummary Worker
-        JobReport Settled MessageRef ScheduleOptions
+        JobReport Settled MessageRef ScheduleOptions KnownShard ShardRow
     }
 }

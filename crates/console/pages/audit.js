@@ -3,6 +3,7 @@
 import { action, field, fill, form, h, named, refill, remember } from "./dom.js";
 import { clock, count } from "./format.js";
 import { given, trouble } from "./forms.js";
+import { nodeName } from "./live.js";
 import { get, poll } from "./server.js";
 import { adminPage, origin, permissionWords, plainTable, remembered } from "./users.js";
 
@@ -33,13 +34,15 @@ export function auditPage(params) {
     /** The filter whose entries are shown. Answers for an earlier one are dropped. */
     let shown = read();
 
-    /** @param {object} filter @param {string} token @param {any[]} before */
-    async function add(filter, token, before) {
+    /** @param {object} filter @param {string} token @param {any[]} before @param {string[]} silentBefore */
+    async function add(filter, token, before, silentBefore = []) {
       const page = await get("audit", { ...filter, page_token: token });
       if (filter !== shown) return;
       const [entries, next] = [[...before, ...page.entries], page.next_page_token];
-      fill(list, entries.length === 0 ? h("p", {}, next ? "None so far." : "No entry matches.") : plainTable("entries", ["Time", "User", "Action", "On", "Detail"], entries.map(entryCells)),
-        next ? h("p", {}, action("Older entries", () => add(filter, next, entries)))
+      const silent = [...silentBefore, ...page.silent_shards ?? []];
+      fill(list, silent.map((shard) => h("p", { class: "bad" }, "Shard ", named(shard), " did not answer, so its entries are missing.")),
+        entries.length === 0 ? h("p", {}, next ? "None so far." : "No entry matches.") : plainTable("entries", ["Time", "User", "Action", "On", "Detail"], entries.map(entryCells)),
+        next ? h("p", {}, action("Older entries", () => add(filter, next, entries, silent)))
           : page.kept_since && h("p", { class: "note" }, `Entries before ${clock(page.kept_since)} are no longer kept.`));
     }
 
@@ -72,9 +75,9 @@ function localTime(text) {
 }
 
 /** @param {any} entry */
-function entryCells({ time, user, address, node_id: node, action: call, namespace, name, group, detail }) {
+function entryCells({ time, user, address, node_id: node, shard, action: call, namespace, name, group, detail }) {
   return [
-    clock(time), [named(user), h("small", {}, `from ${address}, at node ${node}`)], call,
+    clock(time), [named(user), h("small", {}, `from ${address}, at ${nodeName(node, shard)}`)], call,
     [name && named(name), group && [", group ", named(group)], namespace && h("small", {}, "namespace ", named(namespace))], named(detail),
   ];
 }

@@ -2,6 +2,7 @@
 
 import { h, refill, scroll } from "./dom.js";
 import { bytes, clock } from "./format.js";
+import { nodeName, nodesOf, shards } from "./live.js";
 
 /**
  * @typedef {object} Archive
@@ -22,9 +23,12 @@ export function archiveTable() {
     h("p", { class: "note" }, h("code", {}, "ticketrail archive status"), " shows the settings and the causes of failures.")];
   return {
     element,
-    /** @param {import("./live.js").ClusterNode[]} nodes @param {number | null} leader */
-    show(nodes, leader) {
-      const archive = nodes.find((node) => node.id === leader)?.archive ?? nodes.find((node) => node.archive)?.archive;
+    /** @param {import("./live.js").ClusterNode[]} nodes */
+    show(nodes) {
+      const archive = ofAll(shards().flatMap((shard) => {
+        const own = nodesOf(shard).filter((node) => node.archive);
+        return (own.find((node) => node.id === shard.leader) ?? own[0])?.archive ?? [];
+      }));
       element.hidden = !archive;
       if (!archive) return;
       if (!element.hasChildNodes()) element.append(...content);
@@ -32,8 +36,20 @@ export function archiveTable() {
       const figures = [["newest restore point", clock(archive.newest_restore_point)], ["oldest restore point", clock(archive.oldest_restore_point)],
         ["messages in the bucket", bytes(archive.pack_bytes)], ["not uploaded yet", bytes(archive.waiting_bytes)]];
       refill(totals, figures.map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))));
-      refill(body, nodes.map((node) => h("tr", {}, h("th", { scope: "row" }, `node ${node.id}`), cells(node))));
+      refill(body, nodes.map((node) => h("tr", {}, h("th", { scope: "row" }, nodeName(node.id, node.shard)), cells(node))));
     },
+  };
+}
+
+/** The sizes of all shards, and the times to which all of them can go back. @param {Archive[]} parts */
+function ofAll(parts) {
+  const time = (/** @type {(number | null)[]} */ all, /** @type {typeof Math.min} */ pick) => (all.includes(null) ? null : pick(...all.map(Number)));
+  return parts.length > 0 && {
+    ...parts[0],
+    newest_restore_point: time(parts.map((one) => one.newest_restore_point), Math.min),
+    oldest_restore_point: time(parts.map((one) => one.oldest_restore_point), Math.max),
+    pack_bytes: parts.reduce((sum, one) => sum + one.pack_bytes, 0),
+    waiting_bytes: parts.reduce((sum, one) => sum + one.waiting_bytes, 0),
   };
 }
 

@@ -2,10 +2,11 @@
 
 import { h, refill, scroll } from "./dom.js";
 import { bytes, count } from "./format.js";
+import { shards } from "./live.js";
 import { lacks } from "./rights.js";
 import { get, poll } from "./server.js";
 
-/** @typedef {{cap: string, used: number, limit: number, holders: {namespace: string, stream: string | null, used: number}[]}} Cap */
+/** @typedef {{cap: string, shard?: string, used: number, limit: number, holders: {namespace: string, stream: string | null, used: number}[]}} Cap */
 
 const LOOK_EVERY_MS = 5_000;
 const TITLES = ["Cap", "Used", "Limit", "Most held by"];
@@ -24,14 +25,16 @@ export function capsTable() {
     refill(body, used.map(row));
   };
   // Nodes before release 0.5.0 have no such list, and the page says itself when the cluster does not answer.
-  const close = lacks("admin") ? () => {} : poll(LOOK_EVERY_MS, () => get("caps").then((found) => show(found.caps), () => show([])));
+  const ask = (/** @type {import("./live.js").Shard} */ { name: shard, leader }) => (shard && leader === null ? []
+    : get("caps", { shard }).then((found) => found.caps.map((/** @type {Cap} */ cap) => ({ ...cap, shard })), () => []));
+  const close = lacks("admin") ? () => {} : poll(LOOK_EVERY_MS, async () => show((await Promise.all(shards().map(ask))).flat()));
   return { element, close };
 }
 
 /** @param {Cap} cap */
-function row({ cap, used, limit, holders }) {
+function row({ cap, shard, used, limit, holders }) {
   const shown = cap.startsWith("bytes") ? bytes : count;
   const most = holders.map((one) => `${one.stream ? `${one.stream} in ` : ""}${one.namespace} (${shown(one.used)})`);
-  return h("tr", {}, h("th", { scope: "row" }, cap), h("td", { class: used >= limit ? "number bad" : "number" }, shown(used)),
+  return h("tr", {}, h("th", { scope: "row" }, cap, shard && h("small", {}, ` shard ${shard}`)), h("td", { class: used >= limit ? "number bad" : "number" }, shown(used)),
     h("td", { class: "number" }, shown(limit)), h("td", {}, most.join(", ")));
 }

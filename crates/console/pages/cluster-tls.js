@@ -2,6 +2,7 @@
 
 import { h, refill, scroll } from "./dom.js";
 import { clock, count } from "./format.js";
+import { nodeName } from "./live.js";
 
 /** @typedef {{what: string, expires_at: number, end: "past" | "very_soon" | "soon" | "far"}} Certificate */
 /** @typedef {{policy: string, between_nodes: boolean, certificates: Certificate[], plain_clients: number, plain_peers: number[]}} Tls */
@@ -25,7 +26,7 @@ export function tlsTable() {
       element.hidden = !nodes.some((node) => node.tls);
       if (element.hidden) return;
       if (!element.hasChildNodes()) element.append(...content);
-      refill(body, nodes.map((node) => h("tr", {}, h("th", { scope: "row" }, `node ${node.id}`), cells(node))));
+      refill(body, nodes.map((node) => h("tr", {}, h("th", { scope: "row" }, nodeName(node.id, node.shard)), cells(node))));
     },
   };
 }

@@ -3,16 +3,17 @@
 import { action, confirmed, field, fill, h, named, refill, remember } from "./dom.js";
 import { about, count } from "./format.js";
 import { trouble } from "./forms.js";
+import { nodeName } from "./live.js";
 import { get, poll, post } from "./server.js";
 import { table } from "./table.js";
-import { adminPage } from "./users.js";
+import { adminPage, silentNodes } from "./users.js";
 
 const LOOK_EVERY_MS = 5_000;
 
 /** The columns that the filter searches. @type {[string, (one: any) => string][]} */
 const TEXTS = [
   ["Address", (one) => one.address],
-  ["Node", (one) => `node ${one.node_id}`],
+  ["Node", (one) => nodeName(one.node_id, one.shard)],
   ["Protocol", (one) => one.protocol ?? ""],
   ["User", (one) => one.user ?? ""],
   ["Program", (one) => one.program],
@@ -33,7 +34,7 @@ export function connectionsPage(params) {
     const list = table("connections", [
       ...TEXTS.map(([title, text]) => ({ title, key: text, cell: (/** @type {any} */ one) => h("span", { title: text(one) }, named(text(one) || "–")) })),
       { title: "Age", number: true, key: (one) => one.connected_for_seconds, cell: (one) => about(one.connected_for_seconds) },
-      { title: "Change", cell: (one) => action("Disconnect", () => disconnect(one), { "aria-label": `Disconnect ${one.address} from node ${one.node_id}` }) },
+      { title: "Change", cell: (one) => action("Disconnect", () => disconnect(one), { "aria-label": `Disconnect ${one.address} from ${nodeName(one.node_id, one.shard)}` }) },
     ], { empty: "No connection matches." });
     list.element.classList.add("connections");
 
@@ -44,8 +45,9 @@ export function connectionsPage(params) {
 
     async function look() {
       try {
-        const { connections, connection_count: total, silent_node_ids: silent } = await get("connections");
-        all = connections;
+        const found = await get("connections");
+        const [total, silent] = [found.connection_count, silentNodes(found)];
+        all = found.connections;
         refill(notes, total > all.length && h("p", { class: "note" }, `${count(total - all.length)} newer connections are not listed.`),
           silent.length > 0 && h("p", { class: "note" }, `Node ${silent.join(" and node ")} did not answer: connections there are missing.`));
       } catch (error) {
@@ -56,11 +58,11 @@ export function connectionsPage(params) {
     }
 
     /** A button goes with its row, so the outcome is told above the list. @param {any} one */
-    async function disconnect({ address, node_id: node }) {
+    async function disconnect({ address, node_id: node, shard }) {
       const effect = "Messages that it has not acknowledged may be delivered again. The client may connect again, unless you revoke its login.";
-      if (!await confirmed(`Close the connection from ${address} to node ${node}? ${effect}`, "Disconnect")) return;
+      if (!await confirmed(`Close the connection from ${address} to ${nodeName(node, shard)}? ${effect}`, "Disconnect")) return;
       try {
-        const { closed } = await post("connections/close", { node, address });
+        const { closed } = await post("connections/close", { node, shard, address });
         fill(said, `The connection from ${address} ${closed > 0 ? "was closed" : "had already ended"}.`);
       } catch (error) {
         fill(said, h("span", { class: "bad" }, error.message));

@@ -23,17 +23,19 @@ import { me } from "./rights.js";
 /**
  * @typedef {object} ClusterNode
  * @property {number} id @property {string | null} role @property {boolean} up @property {string} remark @property {string | null} why_not_well
+ * @property {string} [shard] absent if the cluster has only one
  * @property {string} address @property {string} version @property {number | null} applied_index
  * @property {number | null} lag_entries @property {number | null} disk_taken_bytes @property {number | null} disk_free_bytes
  * @property {import("./cluster-tls.js").Tls} [tls] absent if it has no certificate, or does not answer
  * @property {import("./cluster-archive.js").Archive} [archive] absent if there is none, or the node does not answer
  */
+/** @typedef {{name?: string, leader: number | null, term: number}} Shard the only one has no name */
 /** @typedef {{at: number, kind: string, text: string}} NodeEvent */
 /**
  * @typedef {object} Live
  * @property {Map<number, Queue>} queues
  * @property {Map<number, Group>} groups
- * @property {{id: string, leader: number | null, term: number, nodes: ClusterNode[], error: string | null, more_queues: boolean, more_groups: boolean, publishes_refused: string | null}} cluster
+ * @property {{id: string, leader: number | null, term: number, shards?: Shard[], nodes: ClusterNode[], unavailable_namespaces?: string[], error: string | null, more_queues: boolean, more_groups: boolean, publishes_refused: string | null}} cluster
  * @property {NodeEvent[]} events the newest that this browser heard of
  * @property {import("./needs.js").Needs} needs
  * @property {number} at when the last look was made, by the cluster's clock; the browser's own may be days off
@@ -145,9 +147,40 @@ export function noneOrUnknown(none) {
   return knowsQueues() ? none : outage() ? "Currently unavailable." : "Loading…";
 }
 
-/** How many of the nodes that vote answer, and how many must. */
-export function majority() {
-  const voters = live.cluster.nodes.filter((node) => node.role !== "learner");
+/** `node 2`, or `node 2 of shard events`: ids count within a shard. @param {number} id @param {string} [shard] */
+export function nodeName(id, shard) {
+  return shard ? `node ${id} of shard ${shard}` : `node ${id}`;
+}
+
+/** @returns {Shard[]} */
+export function shards() {
+  return live.cluster.shards ?? [live.cluster];
+}
+
+/** @param {Shard} shard */
+export function nodesOf(shard) {
+  return live.cluster.nodes.filter((node) => node.shard === shard.name);
+}
+
+/** @param {ClusterNode} node */
+export function shardOf(node) {
+  return shards().find((shard) => shard.name === node.shard) ?? live.cluster;
+}
+
+/** Whether a shard lacks its majority, and it shows. @param {Shard} shard */
+export function isShort(shard) {
+  const { up, needed } = majority(shard);
+  return up < needed && (shard.leader === null || outage() !== null);
+}
+
+/** Whether the figures of a queue are old, because its shard does not answer. @param {Queue} queue */
+export function isUnavailable(queue) {
+  return live.cluster.unavailable_namespaces?.includes(queue.namespace) ?? false;
+}
+
+/** How many of the nodes that vote answer, and how many must. @param {Shard} shard */
+export function majority(shard) {
+  const voters = nodesOf(shard).filter((node) => node.role !== "learner");
   return { voters: voters.length, up: voters.filter((node) => node.up).length, needed: Math.floor(voters.length / 2) + 1 };
 }
 
@@ -157,8 +190,10 @@ export function outage() {
   if (["NOT_LOGGED_IN", "TOO_MANY_LOOKS"].includes(live.lost?.reason ?? "")) return `The console shows no figures: ${live.lost?.message}.`;
   if (live.lost) return "The console does not answer: trying again.";
   const { nodes, leader, error } = live.cluster;
-  const { voters, up, needed } = majority();
   if (nodes.length === 0) return error ? `No node answers: ${error}` : null;
+  // One of several shards that is down is a line of "Needs attention", and leaves the figures of the others current.
+  if (live.cluster.shards && nodes.some((node) => node.up)) return error && `The cluster cannot list its queues: ${error}`;
+  const { voters, up, needed } = majority(live.cluster);
   if (up === 0) return "No node answers: they are down, or the console cannot reach them.";
   // A leader that answers calls has its majority, also if the console reaches too few of the others.
   if (leader !== null && !error) return null;
@@ -172,11 +207,11 @@ export function outage() {
 /** What a node does now, and whether that is as it should be. @param {ClusterNode} node @returns {{word: string, kind: "well" | "unwell" | "down"}} */
 export function standing(node) {
   if (!node.up) return { word: "does not answer", kind: "down" };
-  const { up, needed } = majority();
-  if (up < needed && outage()) return { word: "waiting for a majority", kind: "unwell" };
+  const shard = shardOf(node);
+  if (isShort(shard)) return { word: "waiting for a majority", kind: "unwell" };
   if (node.role === "candidate") return { word: "requesting votes", kind: "unwell" };
-  if (live.cluster.leader === null) return { word: "waiting for a leader", kind: "unwell" };
-  const word = node.id === live.cluster.leader ? "leader" : node.role === "learner" ? "learner" : "follower";
+  if (shard.leader === null) return { word: "waiting for a leader", kind: "unwell" };
+  const word = node.id === shard.leader ? "leader" : node.role === "learner" ? "learner" : "follower";
   return { word, kind: node.why_not_well ? "unwell" : "well" };
 }
 

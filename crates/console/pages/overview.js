@@ -4,7 +4,7 @@ import { workersCell } from "./consumers.js";
 import { fill, h, named, path, refill, remember } from "./dom.js";
 import { about, bytes, count, many, rate } from "./format.js";
 import { groupTable } from "./group-table.js";
-import { deadLetterQueues, isPlayed, knowsQueues, letters, live, outage, standing, waiting, watch } from "./live.js";
+import { deadLetterQueues, isPlayed, isUnavailable, knowsQueues, letters, live, nodesOf, outage, shards, standing, waiting, watch } from "./live.js";
 import { mapSection } from "./map.js";
 import { needList, trouble, troubleCell } from "./needs.js";
 import { table } from "./table.js";
@@ -21,7 +21,7 @@ export function realQueues() {
 
 /** @param {URLSearchParams} params @returns {import("./app.js").Page} */
 export function overviewPage(params) {
-  const [totals, nodes] = [h("dl", { class: "totals" }), h("ul", { class: "nodes" })];
+  const [totals, nodes] = [h("dl", { class: "totals" }), h("div")];
   const [needs, rows, picture] = [needList(), queueTable("60vh"), mapSection(params)];
   const groups = groupTable(false);
   const moreGroups = h("p", { hidden: true }, "There are more groups, which are not monitored. The command line lists all: ", h("code", {}, "ticketrail group list"));
@@ -35,7 +35,7 @@ export function overviewPage(params) {
       : lines.length > 0 ? "Nothing needs attention now." : "Everything is healthy: no queue is growing, stuck, failing or losing messages.";
     needs.show(lines, { more: more + more_aside, well: isKnown ? well : undefined });
     refill(totals, totalsOf([...queues, ...readers]));
-    refill(nodes, live.cluster.nodes.map(nodeItem));
+    refill(nodes, shards().map((shard) => [shard.name && h("p", {}, "Shard ", named(shard.name)), h("ul", { class: "nodes" }, nodesOf(shard).map(nodeItem))]));
     rows.show(queues);
     ofStreams.hidden = readers.length === 0;
     moreGroups.hidden = !live.cluster.more_groups;
@@ -66,7 +66,7 @@ export function queuesPage(params) {
   function show() {
     const wanted = filter.value.trim().toLowerCase();
     const all = realQueues();
-    const fitting = all.filter((queue) => queue.name.toLowerCase().includes(wanted) && (!troubled.checked || queue.needs.length > 0));
+    const fitting = all.filter((queue) => queue.name.toLowerCase().includes(wanted) && (!troubled.checked || queue.needs.length > 0 || isUnavailable(queue)));
     const some = wanted || troubled.checked ? `${count(fitting.length)} of ` : "";
     fill(note, knowsQueues() && `${some}${many(all.length, "queue")}${live.cluster.more_queues ? ", and more that are not monitored" : ""}`);
     rows.show(fitting);
@@ -83,6 +83,8 @@ function queueTable(height) {
   const name = (/** @type {Queue} */ queue) =>
     [h("a", { href: path("queues", queue.namespace, queue.name), title: queue.name }, named(queue.name)), queue.stream && h("small", {}, " stream"),
       several && h("small", {}, " ", named(queue.namespace))];
+  const problem = (/** @type {Queue} */ queue) =>
+    (isUnavailable(queue) ? h("span", { class: "bad", title: "Its shard does not answer. These are its last known figures." }, "unavailable") : troubleCell(queue));
   const dead = (/** @type {Queue} */ queue) => {
     const number = letters(queue, targets);
     return number > 0 ? h("a", { class: "bad", href: path("dead-letters", queue.namespace, queue.name) }, count(number)) : "–";
@@ -94,7 +96,7 @@ function queueTable(height) {
   const age = (/** @type {Queue} */ queue) => (queue.oldest_at ? live.at - queue.oldest_at : 0);
   const held = table("Queues", [
     { title: "Queue", cell: name, key: (queue) => queue.name },
-    { title: "Problem", cell: troubleCell, key: (queue) => `${trouble(queue)?.rank ?? "none"} ${queue.name}` },
+    { title: "Problem", cell: problem, key: (queue) => `${trouble(queue)?.rank ?? "none"} ${queue.name}` },
     { title: "Waiting", number: true, cell: waits, key: (queue) => waiting(queue, targets) },
     { title: "In flight", number: true, wide: true, cell: ofWork((queue) => count(queue.in_flight)), key: (queue) => queue.in_flight },
     { title: "Dead letters", number: true, wide: true, cell: dead, key: (queue) => letters(queue, targets) },

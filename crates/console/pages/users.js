@@ -92,8 +92,16 @@ export function origin({ host, program }) {
   return [host, program !== "" && h("small", {}, named(program))];
 }
 
-/** How far the memory of the nodes goes. @param {{known_since: string | null, silent_node_ids: number[]}} found */
-export function remembered({ known_since: since, silent_node_ids: silent }) {
+/** @typedef {{silent_node_ids: number[], silent_nodes?: {shard: string, node_id: number}[]}} Silent */
+
+/** The nodes that did not answer: `2`, or `2 of shard events`. @param {Silent} found */
+export function silentNodes(found) {
+  return found.silent_nodes?.map((one) => `${one.node_id} of shard ${one.shard}`) ?? found.silent_node_ids;
+}
+
+/** How far the memory of the nodes goes. @param {{known_since: string | null} & Silent} found */
+export function remembered(found) {
+  const [since, silent] = [found.known_since, silentNodes(found)];
   return h("p", { class: "note" }, "Each node remembers uses and refusals until it stops.", since && ` All nodes have run since ${clock(since)}.`,
     silent.length > 0 && ` Data from these nodes is missing, because they do not answer: ${silent.join(", ")}.`);
 }

@@ -94,7 +94,7 @@ pub struct Load {
     pub is_busy: bool,
     /// Whether it has accepted a login by itself.
     pub is_logged_in: bool,
-    /// Whether it holds back the answer to such a login, since another shard may have to serve the connection.
+    /// Whether it holds back the answer to such a login, or a link, since another shard may have to serve the connection.
     pub awaits_route: bool,
     /// Whether it has answered a request by itself, which another shard would run again.
     pub has_served: bool,

@@ -107,6 +107,11 @@ where
     Ok(answer?.map(|body| StreamBody::new(frames(body)).boxed_unsync()))
 }
 
+/// The next part of the body of an answer from [`relay`].
+pub async fn next_bytes(answer: &mut Response) -> Option<Bytes> {
+    answer.body_mut().frame().await?.ok()?.into_data().ok()
+}
+
 /// Whether a web page has made a browser send this request. Any site can do that, also to a cluster on its visitor's own machine.
 ///
 /// A browser sends `Origin` with every method but `GET` and `HEAD`, even to the page's own origin. So this also finds a change by a site

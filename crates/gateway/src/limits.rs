@@ -101,6 +101,8 @@ pub(crate) const REPLAY_BYTES_MAX: usize = 2 << 20;
 pub(crate) const REPLAY_BYTES_FREE: usize = 16 << 10;
 /// How long one node of another shard may take to accept a tunnel.
 pub(crate) const TUNNEL_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How many tunnels to one node may be opening at a time. Until they are accepted, they use up its connections for other nodes.
+pub(crate) const TUNNELS_OPENING_MAX: usize = 16;
 /// The interval of pings in a tunnel for gRPC, and the time for their answer. The relay answers the client's own pings.
 pub(crate) const TUNNEL_PING_EVERY: Duration = Duration::from_secs(3);
 /// What a relay buffers of one answer of gRPC, and of all answers to one connection.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt};
@@ -90,10 +89,7 @@ impl Serving {
             let (opening, node) = (protocol.opening(), Arc::clone(&gateway));
             let direct = acceptor
                 .accept(listener, opening, proxies)
-                .inspect(move |accepted| {
-                    let is_recorded = &accepted.connection().relaying.is_recorded;
-                    is_recorded.store(node.has_shards(), Ordering::Relaxed);
-                });
+                .inspect(move |accepted| node.prepare_relaying(accepted.connection()));
             let (port, mut relayed) = mpsc::channel(1);
             tunnels.ports.insert(opening.protocol, (opening, port));
             let relayed = stream::poll_fn(move |cx| relayed.poll_recv(cx));

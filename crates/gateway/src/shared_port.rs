@@ -7,7 +7,7 @@ use futures::future::{BoxFuture, join3};
 use futures::{FutureExt, SinkExt, StreamExt};
 
 use crate::gateway::Gateway;
-use crate::listen::{Incoming, Opening};
+use crate::listen::{Incoming, Opening, SecondGoodbye};
 use crate::protocol::Protocol;
 
 /// Gives each connection to the protocol that its greeting asks for. The port has the name and the [`Opening`] of the first.
@@ -23,7 +23,13 @@ pub struct SharedPort<A, B> {
 
 impl<A: Protocol, B: Protocol> Protocol for SharedPort<A, B> {
     fn opening(&self) -> Opening {
-        self.first.opening()
+        Opening {
+            second_goodbye: Some(SecondGoodbye {
+                is_second: self.is_second,
+                goodbye: self.second.opening().goodbye,
+            }),
+            ..self.first.opening()
+        }
     }
 
     fn methods(&self) -> Vec<String> {

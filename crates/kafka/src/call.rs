@@ -38,6 +38,8 @@ pub(crate) struct Session {
     pub(crate) is_outdated: AtomicBool,
     /// Whether the current request holds a share of the node's memory.
     pub(crate) is_large: AtomicBool,
+    /// Whether its client has joined a group on this connection, and so in this namespace.
+    pub(crate) has_joined: AtomicBool,
     /// The random number that names the connection in the commands of transactions.
     number: OnceLock<u64>,
     /// How many such commands it has submitted.
@@ -78,6 +80,7 @@ impl Session {
             connected_at,
             is_outdated: AtomicBool::new(false),
             is_large: AtomicBool::new(false),
+            has_joined: AtomicBool::new(false),
             port,
             gateway,
             connection,

@@ -43,4 +43,4 @@ pub mod store;
 pub mod stored;
 
 pub use public::PUBLIC_DESCRIPTORS;
-pub use ticketrail_api::{LEADER_METADATA, LEADER_QUIET, encoded, unary, v1};
+pub use ticketrail_api::{LEADER_METADATA, LEADER_QUIET, SHARD_METADATA, encoded, unary, v1};

@@ -69,7 +69,8 @@ pub use backup::{
 };
 pub use bucket::pack::NewPack;
 pub use bucket::{
-    ArchiveError, Block, Bucket, BucketCounts, Directory, Objects, OpenBucket, PointName,
+    ArchiveError, ArchiveOwner, Block, Bucket, BucketCounts, Directory, Objects, OpenBucket,
+    PointName,
 };
 pub use checkpoint::restore::CheckpointOpener;
 pub use compaction::{CompactionCounts, DiskUse};

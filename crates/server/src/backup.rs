@@ -9,11 +9,14 @@ use std::{fs, io};
 use thiserror::Error;
 use ticketrail_core::archive::ArchiveId;
 use ticketrail_core::{DiskId, NodeId, WallTime};
-use ticketrail_raft::{Expired, FirstMember, Inherited, Objects, PeerAddress, PointRestore};
+use ticketrail_raft::{
+    ArchiveOwner, Expired, FirstMember, Inherited, Objects, PeerAddress, PointRestore,
+};
 use ticketrail_storage::disk::is_of_the_file_system;
 
 pub use ticketrail_archive::is_url;
 pub use ticketrail_core::Overdue;
+pub use ticketrail_core::shard::{MAIN, is_shard_name};
 pub use ticketrail_raft::{ArchiveError, BackupContents, Download, PointName, check_backup};
 pub use ticketrail_storage::{BackupError, BackupManifest, BackupWriter, Identity, LogPosition};
 
@@ -76,7 +79,7 @@ pub fn restore(
     })
 }
 
-/// The restore points of the archives below a URL, oldest first, each with the id of its cluster.
+/// The restore points of the node's shard in the archives below a URL, oldest first, each with the id of its cluster.
 ///
 /// # Errors
 /// The URL is wrong, or the bucket fails.
@@ -85,7 +88,9 @@ pub async fn restore_points(
     url: &str,
 ) -> Result<Vec<(PointName, u128)>, ArchiveError> {
     let (objects, mut found) = (objects(config, url)?, Vec::new());
-    for (archive, cluster_id) in objects.archives().await? {
+    let mut archives = objects.archives().await?;
+    archives.retain(|(_, owner)| owner.shard == config.shard);
+    for (archive, ArchiveOwner { cluster_id, .. }) in archives {
         found.extend(
             objects
                 .points(archive)
@@ -157,6 +162,7 @@ fn restore_with(
         node: config.node,
         address: address(config)?,
         disk: DiskId(rand::random::<u128>().max(1)),
+        shard: config.shard.clone(),
     };
     let expired = Expired {
         now: WallTime(now_ms),

@@ -64,13 +64,18 @@ pub enum NodeProtocol {
     Calls,
     /// An ordered pipeline.
     Pipeline,
+    /// A client that a node of another shard relays.
+    Tunnel,
 }
 
 impl NodeProtocol {
+    const ALL: [Self; 3] = [Self::Calls, Self::Pipeline, Self::Tunnel];
+
     fn alpn(self) -> &'static [u8] {
         match self {
             Self::Calls => b"ticketrail-calls",
             Self::Pipeline => b"ticketrail-pipeline",
+            Self::Tunnel => b"ticketrail-tunnel",
         }
     }
 }
@@ -123,7 +128,7 @@ fn for_nodes(nodes: &BetweenNodes) -> (Arc<ServerConfig>, ClientConfig) {
         .expect(HAS_THE_VERSIONS)
         .with_client_cert_verifier(Arc::new(nodes.verifier.clone()))
         .with_cert_resolver(own.clone());
-    let protocols = [NodeProtocol::Calls.alpn(), NodeProtocol::Pipeline.alpn()];
+    let protocols = NodeProtocol::ALL.map(NodeProtocol::alpn);
     let connecting = builder(nodes.verifier.clone()).with_client_cert_resolver(own);
     (serving(accepting, &protocols), without_sessions(connecting))
 }
@@ -192,7 +197,7 @@ impl Certificates {
             ClientProtocol::Http => Arc::clone(&self.configs().http),
             ClientProtocol::Other => Arc::clone(&self.configs().other),
         };
-        let stream = accept(stream, config, &self.turns().of_clients).await?;
+        let stream = accept(stream, config, |_| &self.turns().of_clients).await?;
         Ok(Stream::tls(stream))
     }
 
@@ -209,13 +214,20 @@ impl Certificates {
     {
         let configs = self.configs();
         let (config, _) = configs.nodes.as_ref().ok_or_else(not_between_nodes)?;
-        let mut stream = accept(stream, Arc::clone(config), &self.turns().of_nodes).await?;
+        let turns = |hello: ClientHello<'_>| {
+            // Relayed clients are many, and come again at once while a shard has no leader. Among the nodes they would keep it so.
+            let mut asked = hello.alpn().into_iter().flatten();
+            match asked.any(|it| it == NodeProtocol::Tunnel.alpn()) {
+                true => &self.turns().of_clients,
+                false => &self.turns().of_nodes,
+            }
+        };
+        let mut stream = accept(stream, Arc::clone(config), turns).await?;
         let (_, connection) = stream.get_mut();
         connection.set_buffer_limit(Some(limits::NODE_WRITE_BYTES));
-        let protocol = match connection.alpn_protocol() == Some(NodeProtocol::Pipeline.alpn()) {
-            true => NodeProtocol::Pipeline,
-            false => NodeProtocol::Calls,
-        };
+        let is_chosen = |it: &NodeProtocol| connection.alpn_protocol() == Some(it.alpn());
+        let protocol = NodeProtocol::ALL.into_iter().find(is_chosen);
+        let protocol = protocol.unwrap_or(NodeProtocol::Calls);
         stream.write_u8(WELCOME).await?;
         stream.flush().await?;
         Ok((Stream::tls(stream), protocol))
@@ -259,10 +271,10 @@ impl Certificates {
     }
 }
 
-async fn accept<S>(
+async fn accept<'a, S>(
     stream: S,
     config: Arc<ServerConfig>,
-    turns: &Arc<Semaphore>,
+    turns: impl FnOnce(ClientHello<'_>) -> &'a Arc<Semaphore>,
 ) -> Result<TlsStream<ReadAhead<S>>, HandshakeError>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -270,7 +282,8 @@ where
     let gone = || HandshakeError::new(HandshakeFailure::Connection, "the connection ended");
     // Acquire the handshake permit only after the whole ClientHello has arrived, so that a slow client does not hold one.
     let mut hello = LazyConfigAcceptor::new(Acceptor::default(), ReadAhead::new(stream)).await?;
-    let turn = timeout(limits::TURN_WAIT_MAX, Arc::clone(turns).acquire_owned()).await;
+    let turns = Arc::clone(turns(hello.client_hello()));
+    let turn = timeout(limits::TURN_WAIT_MAX, turns.acquire_owned()).await;
     let turn = turn.map_err(|_| gone())?;
     // Skip the handshake if the client has already disconnected. The wasted work would make the next clients time out too.
     if hello.io.has_ended() {

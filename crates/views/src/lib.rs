@@ -11,6 +11,7 @@
 //! | `overview` | the nodes, queues and rates of a cluster |
 //! | `settings` | the settings of queues, exchanges, bindings and schedules |
 //! | `json` | the objects of `--output json` and of the console's pages |
+//! | `audit` | the audit log and the logins of all shards |
 //! | `correction` | a message with an operator's changes |
 //! | `advice` | why a message reaches no queue, what a lower retention cuts, when a quota is near |
 //! | `topology` | reading, writing and applying topology files |
@@ -19,6 +20,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod advice;
+pub mod audit;
 pub mod correction;
 pub mod json;
 pub mod overview;

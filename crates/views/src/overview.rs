@@ -4,11 +4,13 @@
 
 use std::time::Duration;
 
-use ticketrail_client::proto::TlsPolicy;
-use ticketrail_client::{Client, ClientOptions, Error};
+use ticketrail_client::proto::{Shard, TlsPolicy};
+use ticketrail_client::{Client, ClientOptions, Error, Reason};
 
 pub use ticketrail_client::overview::*;
 
+/// The name of a cluster's first shard.
+pub const MAIN: &str = "main";
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A client of the node at `endpoint` alone, with the TLS and the login of `like`. It does not wait for a node that is down.
@@ -18,6 +20,23 @@ pub fn client_of(like: &Client, endpoint: &str, timeout: Duration) -> Result<Cli
         .timeout(timeout)
         .unreachable_max(Duration::ZERO)
         .connect_lazy(endpoint)
+}
+
+/// The shards of the cluster, `main` first. Empty if it has only one, as all clusters of older releases do.
+pub async fn several_shards(client: &Client) -> Result<Vec<Shard>, Error> {
+    match client.shards().await {
+        Ok(shards) if shards.len() > 1 => Ok(shards),
+        Err(error) if !error.is(Reason::NotYet) => Err(error),
+        _ => Ok(Vec::new()),
+    }
+}
+
+/// `node 2`, or `node 2 of shard events`: ids count within a shard. `shard` is empty if the cluster has only one.
+pub fn node_name(shard: &str, id: u64) -> String {
+    match shard {
+        "" => format!("node {id}"),
+        shard => format!("node {id} of shard {shard}"),
+    }
 }
 
 /// The word for a node's TLS policy.

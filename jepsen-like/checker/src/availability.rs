@@ -1,4 +1,4 @@
-//! The time without service: gaps in which no node confirmed a publish to any client.
+//! The time without service: gaps in which no node confirmed a publish to a shard, for any client.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -36,29 +36,41 @@ pub struct Row<'a> {
     pub after_max: Micros,
 }
 
-/// All gaps between confirms, in order. If the cluster did not recover, the last gap ends when the tester stopped waiting.
+/// All gaps between confirms, by shard and in order. If the cluster did not recover, the last ones end when the tester stopped waiting.
 #[must_use]
 pub fn gaps(history: &History) -> Vec<Range<Micros>> {
-    let bounds = history
-        .operations()
-        .iter()
-        .filter(|operation| match &operation.action {
+    gaps_by_shard(history).concat()
+}
+
+fn gaps_by_shard(history: &History) -> Vec<Vec<Range<Micros>>> {
+    let (mut confirms, mut failures) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    for operation in history.operations() {
+        match &operation.action {
             // A library that chooses its nodes itself reports its confirms late.
-            Action::Publish { items, .. } if operation.node != 0 => {
-                operation.is_ok() && items.iter().any(|item| !item.refused)
+            Action::Publish { items, .. }
+                if operation.node != 0
+                    && operation.is_ok()
+                    && items.iter().any(|item| !item.refused) =>
+            {
+                let times = confirms.entry(operation.shard).or_default();
+                times.push(operation.end);
             }
-            Action::Recover => !operation.is_ok(),
-            _ => false,
-        });
-    let mut times: Vec<_> = bounds.map(|operation| operation.end).collect();
-    times.sort_unstable();
-    times.windows(2).map(|pair| pair[0]..pair[1]).collect()
+            Action::Recover if !operation.is_ok() => failures.push(operation.end),
+            _ => {}
+        }
+    }
+    let between = |mut times: Vec<Micros>| {
+        times.extend(&failures);
+        times.sort_unstable();
+        times.windows(2).map(|pair| pair[0]..pair[1]).collect()
+    };
+    confirms.into_values().map(between).collect()
 }
 
 impl Outages {
-    /// Adds the faults of a run. A fault is blamed for the gaps from its start until the cluster has recovered.
+    /// Adds the faults of a run. A fault is blamed for the gaps of all shards from its start until the cluster has recovered.
     pub fn add(&mut self, history: &History) {
-        let gaps = gaps(history);
+        let shards = gaps_by_shard(history);
         let is_step =
             |step: &&Operation| matches!(step.action, Action::Fault { .. } | Action::Recover);
         let mut steps: Vec<_> = history.operations().iter().filter(is_step).collect();
@@ -77,8 +89,10 @@ impl Outages {
                 } if others.is_empty() => (nemesis.clone(), target.clone()),
                 _ => ("combined".to_owned(), String::new()),
             };
-            let later = &gaps[gaps.partition_point(|gap| gap.end <= first.start)..];
-            let during = later.iter().take_while(|gap| gap.start < recovery.end);
+            let during = shards.iter().flat_map(|gaps| {
+                let later = &gaps[gaps.partition_point(|gap| gap.end <= first.start)..];
+                later.iter().take_while(|gap| gap.start < recovery.end)
+            });
             if let Some(longest) = during.clone().map(|gap| gap.end - gap.start).max() {
                 let Samples { sorted, after_max } = self.0.entry(kind).or_default();
                 sorted.insert(sorted.partition_point(|other| *other < longest), longest);

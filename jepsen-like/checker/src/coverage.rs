@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::history::{Action, Evidence, JobState, Micros, Outcome};
 use crate::index::{Index, Message, Queue, Schedule};
 use crate::pipeline::Pipeline;
+use crate::tenancy::has_changed_shards;
 
 /// The acks that count as [`Evidence::Acks`], and the results that count as [`Evidence::Results`].
 const ACKS_MIN: usize = 20;
@@ -30,7 +31,7 @@ pub struct Totals {
     pub redelivered: usize,
     /// Faults that were injected.
     pub faults: usize,
-    /// Terms with a leader, after the first.
+    /// Terms with a leader, after the first of each shard.
     pub elections: usize,
 }
 
@@ -51,12 +52,13 @@ impl Totals {
                 }
                 Action::Status {
                     term, leader: 1.., ..
-                } => terms.extend([term]),
+                } => terms.extend([(operation.shard, term)]),
                 _ => {}
             }
         }
         totals.fault_time = last.saturating_sub(first);
-        totals.elections = terms.len().saturating_sub(1);
+        let shards = BTreeSet::from_iter(terms.iter().map(|(shard, _)| shard));
+        totals.elections = terms.len() - shards.len();
         for (_, _, message) in index.messages() {
             totals.confirmed += usize::from(message.confirm().is_some());
             totals.acknowledged += usize::from(message.confirmed_ack().is_some());
@@ -95,6 +97,10 @@ pub(crate) fn missing(index: &Index) -> Vec<String> {
         .collect();
     if last_recovery < last_fault {
         missing.push("the history ends before the recovery from its last fault".to_owned());
+    }
+    let mut actions = index.operations.iter().map(|operation| &operation.action);
+    if actions.any(|action| matches!(action, Action::Place { .. })) && !has_changed_shards(index) {
+        missing.push("no namespace was used on one shard and then on another".to_owned());
     }
     for (name, queue) in &index.queues {
         let rules = &queue.rules;

@@ -33,6 +33,9 @@ pub struct Operation {
     pub client: u64,
     /// The node that was called, or 0.
     pub node: u64,
+    /// The shard that it concerns: that of its namespace, or for a status that of its node. `main` is 0.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shard: usize,
     /// It had no effect before this time.
     pub start: Micros,
     /// When the answer arrived, or the client stopped waiting.
@@ -124,6 +127,8 @@ pub enum Action {
     Arrive(Vec<Occurrence>),
     /// Starts to redrive the dead letters of a queue.
     Redrive { queue: String },
+    /// Creates a namespace on the operation's shard, or finds it there.
+    Place { namespace: String },
     /// Creates a binding or a permission. Its name is used only once.
     Enable { name: String },
     /// Removes it. Publishes may still get through for the `grace` period.
@@ -179,6 +184,8 @@ pub struct Rules {
     pub repeats_work: bool,
     /// It has the inputs or the outputs of a pipeline, whose readers take the place of its drain.
     pub pipeline: bool,
+    /// Its namespace, if that comes and goes. It cannot be deleted until this queue is drained.
+    pub namespace: Option<String>,
     /// The run is void unless all of this happens in the queue.
     pub expects: Vec<Evidence>,
 }

@@ -12,6 +12,7 @@ mod index;
 mod invariants;
 mod pipeline;
 pub mod report;
+mod tenancy;
 
 use std::fmt;
 

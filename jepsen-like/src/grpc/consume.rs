@@ -118,6 +118,7 @@ impl Client {
                 .take()
                 .unwrap_or((Bytes::new(), self.context.now()));
             let open = ConsumeOpen {
+                namespace: self.namespace.clone(),
                 queue: source.queue.to_owned(),
                 group: source.group.clone(),
                 prefetch: Some(PREFETCH),

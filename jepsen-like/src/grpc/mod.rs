@@ -2,6 +2,7 @@
 
 pub(crate) mod body;
 mod consume;
+mod namespace;
 mod publish;
 mod queue;
 mod status;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use consume::{Lease, acknowledge, delivery};
+pub(crate) use namespace::InNamespace;
 pub(crate) use publish::Batch;
 pub(crate) use queue::{Source, settings};
 use rand::rngs::StdRng;
@@ -25,6 +27,7 @@ use tokio::time::{sleep, timeout};
 use tonic::{ConnectError, Status};
 
 use crate::context::{Context, Phase};
+use crate::shard::Shard;
 
 /// The reasons for which `docs/errors.md` promises that nothing was done. Any other error leaves the outcome unknown.
 const NO_EFFECT: [&str; 10] = [
@@ -52,6 +55,9 @@ pub(crate) struct Client {
     pub(crate) pinned: Option<NodeId>,
     pub(crate) timeout: Duration,
     pub(crate) credentials: Authorization,
+    /// The namespace of all calls, and the shard that is meant to have it.
+    pub(crate) namespace: String,
+    pub(crate) shard: Shard,
     number: u64,
     /// The node of the last failed call, which is chosen less often.
     suspect: NodeId,
@@ -71,7 +77,8 @@ pub(crate) struct Call<T> {
 /// Makes one unary call, as in `rpc!(client, consumer.receive, request)`.
 macro_rules! rpc {
     ($client:expr, $service:ident.$method:ident, $request:expr) => {{
-        let request = ticketrail_tests::cluster::within($crate::grpc::DEADLINE, $request.clone());
+        let request = $crate::grpc::InNamespace::in_namespace(&$request, &$client.namespace);
+        let request = ticketrail_tests::cluster::within($crate::grpc::DEADLINE, request);
         $client
             .call(|mut node| async move { Ok(node.$service.$method(request).await?.into_inner()) })
             .await
@@ -101,11 +108,18 @@ impl Client {
             pinned: None,
             timeout: CALL_TIMEOUT,
             credentials: Authorization::default(),
+            namespace: Shard::MAIN.namespace().to_owned(),
+            shard: Shard::MAIN,
             number,
             suspect: 0,
             failures: 0,
             connections: HashMap::new(),
         }
+    }
+
+    /// From now on it works in the namespace of this shard, through the nodes of all shards.
+    pub(crate) fn enter(&mut self, shard: Shard) {
+        (self.shard, self.namespace) = (shard, shard.namespace().to_owned());
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -158,10 +172,19 @@ impl Client {
     }
 
     pub(crate) fn record<T>(&self, call: &Call<T>, action: Action) {
+        let shard = match &action {
+            Action::Status { .. } => self.context.state().shards[&call.node],
+            Action::Publish { items, .. } => {
+                let stored = items.iter().find(|item| item.id != 0);
+                stored.map_or(self.shard, |item| Shard::of_message(item.id))
+            }
+            _ => self.shard,
+        };
         self.context.record(&Operation {
             line: 0,
             client: self.number,
             node: call.node,
+            shard: shard.0,
             start: call.start,
             end: call.end,
             outcome: match &call.result {

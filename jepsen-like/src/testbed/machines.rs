@@ -12,6 +12,7 @@ use ticketrail_tests::cluster::{Cluster, FileSystem, NodeId, Program, SEGMENT_BY
 
 use super::bucket::{Bucket, BucketFault};
 use super::{Exit, Ports, namespaces};
+use crate::shard::Shard;
 
 const DISK_BYTES: u64 = 1 << 30;
 /// Small limits, so that a run of minutes has snapshots, compaction and reused segments.
@@ -30,15 +31,18 @@ pub(crate) struct Machines {
     runs_release: bool,
     pub(super) cluster: Cluster,
     pub(super) in_namespaces: bool,
-    /// The number of members that a repair restores.
+    /// The number of members that a repair restores in each shard.
     pub(super) size: usize,
+    pub(super) shard_count: usize,
+    /// The shard of each node that has ever been a member. No two have the same id.
+    pub(super) shards: BTreeMap<NodeId, Shard>,
     pub(super) last_id: NodeId,
     /// Members that a repair removes. They may exit, and are not started again.
     pub(super) retiring: BTreeSet<NodeId>,
     pub(super) retired_logs: Vec<(NodeId, String)>,
     pub(super) ports: BTreeMap<NodeId, Ports>,
-    pub(super) has_quota: bool,
-    pub(super) has_ballast: bool,
+    pub(super) with_quota: BTreeSet<Shard>,
+    pub(super) with_ballast: BTreeSet<Shard>,
     bucket: Option<Bucket>,
     ca: TestCa,
     faketime: Option<PathBuf>,
@@ -57,7 +61,8 @@ pub(crate) fn faketime_library() -> Option<PathBuf> {
 
 impl Machines {
     pub(crate) async fn start(
-        nodes: NodeId,
+        size: NodeId,
+        shard_count: usize,
         ca: TestCa,
         program: Program,
         in_namespaces: bool,
@@ -69,6 +74,8 @@ impl Machines {
             (true, true) => Some(Bucket::start(namespaces::TESTER).await?),
             (true, false) => Some(Bucket::start(Ipv4Addr::LOCALHOST).await?),
         };
+        let nodes = size * shard_count as NodeId;
+        let shard_of = |id| Shard(((id - 1) / size) as usize);
         let builder = Cluster::builder()
             .nodes(nodes)
             .program(program)
@@ -83,13 +90,15 @@ impl Machines {
             runs_release: matches!(program, Program::Released(_)),
             cluster: builder.prepared().await,
             in_namespaces,
-            size: nodes as usize,
+            size: size as usize,
+            shard_count,
+            shards: (1..=nodes).map(|id| (id, shard_of(id))).collect(),
             last_id: nodes,
             retiring: BTreeSet::new(),
             retired_logs: Vec::new(),
             ports: BTreeMap::new(),
-            has_quota: false,
-            has_ballast: false,
+            with_quota: BTreeSet::new(),
+            with_ballast: BTreeSet::new(),
             bucket,
             ca,
             faketime,
@@ -98,6 +107,9 @@ impl Machines {
         };
         machines.cluster.secure(&machines.ca);
         (1..=nodes).try_for_each(|id| machines.install(id))?;
+        if shard_count > 1 {
+            machines.add_second_shard().await?;
+        }
         for id in 1..=nodes {
             machines.cluster.serves(id).await;
         }
@@ -108,6 +120,9 @@ impl Machines {
     pub(super) fn install(&mut self, id: NodeId) -> Result<()> {
         if self.in_namespaces {
             namespaces::create(id)?;
+        }
+        if self.shard_count > 1 {
+            self.confine_to_shard(id)?;
         }
         let (host, _) = self
             .cluster

@@ -6,11 +6,13 @@ use ticketrail_tests::cluster::members::Entrance;
 use ticketrail_tests::cluster::{NodeId, Refused, secs, within};
 
 use super::{Machines, namespaces};
+use crate::shard::Shard;
 
 impl Machines {
     /// Starts a node that joins by itself.
-    pub(crate) fn add_node(&mut self) -> Result<NodeId> {
+    pub(crate) fn add_node(&mut self, shard: Shard) -> Result<NodeId> {
         self.last_id += 1;
+        self.shards.insert(self.last_id, shard);
         self.cluster.prepare_node(self.last_id, Entrance::Join);
         self.install(self.last_id).map(|()| self.last_id)
     }
@@ -25,16 +27,23 @@ impl Machines {
     pub(crate) async fn replace_node(&mut self, id: NodeId) -> Result<()> {
         self.kill(&[id]).await?;
         self.retiring.insert(id);
-        self.add_node().map(drop)
+        self.add_node(self.shards[&id]).map(drop)
     }
 
-    /// Takes one step towards a cluster of the original size in which all members are intact and vote, and no quota is full.
+    /// Takes one step towards shards of the original size in which all members are intact and vote, and no quota is full.
     ///
     /// # Errors
     /// Says what is left to do.
     pub(crate) async fn repair(&mut self) -> Result<()> {
-        self.lift_quota().await?;
-        let staying = self.staying();
+        for shard in Shard::all(self.shard_count) {
+            self.repair_shard(shard).await?;
+        }
+        Ok(())
+    }
+
+    async fn repair_shard(&mut self, shard: Shard) -> Result<()> {
+        self.lift_quota(shard).await?;
+        let staying = self.staying(shard);
         let view = self
             .cluster
             .view(staying[0])
@@ -50,11 +59,11 @@ impl Machines {
             );
         }
         if staying.len() < self.size {
-            bail!("node {} is joining", self.add_node()?);
+            bail!("node {} is joining", self.add_node(shard)?);
         } else if staying.len() > self.size {
             self.retiring.insert(staying[0]);
         }
-        while let Some(&id) = self.retiring.first() {
+        while let Some(&id) = self.retiring.iter().find(|id| self.shards[id] == shard) {
             self.request_removal(id)
                 .await
                 .with_context(|| format!("node {id} is not removed"))?;
@@ -73,7 +82,7 @@ impl Machines {
     }
 
     async fn request_removal(&self, node_id: NodeId) -> Result<()> {
-        let mut other = self.cluster.on(self.staying()[0]);
+        let mut other = self.cluster.on(self.staying(self.shards[&node_id])[0]);
         let answer = other
             .cluster
             .remove_node(within(secs(5), RemoveNodeRequest { node_id }))
@@ -83,11 +92,11 @@ impl Machines {
             .map_err(|status| anyhow!("{}", Refused::from(&status)))
     }
 
-    pub(super) fn staying(&self) -> Vec<NodeId> {
+    pub(super) fn staying(&self, shard: Shard) -> Vec<NodeId> {
         self.cluster
             .ids()
             .into_iter()
-            .filter(|id| !self.retiring.contains(id))
+            .filter(|id| self.shards[id] == shard && !self.retiring.contains(id))
             .collect()
     }
 }

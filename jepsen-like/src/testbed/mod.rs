@@ -8,6 +8,7 @@ mod membership;
 pub mod namespaces;
 mod network;
 mod quota;
+mod shards;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,6 +19,8 @@ pub(crate) use containers::Containers;
 pub(crate) use machines::{Machines, faketime_library};
 pub(crate) use network::Impairment;
 use ticketrail_tests::cluster::NodeId;
+
+use crate::shard::Shard;
 
 /// Where the nodes run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +70,17 @@ impl Testbed {
     /// The client address of each member.
     pub(crate) fn addresses(&self) -> BTreeMap<NodeId, String> {
         either!(self, nodes => nodes.addresses())
+    }
+
+    /// The shard of each member, and of each former one.
+    pub(crate) fn shards(&self) -> BTreeMap<NodeId, Shard> {
+        match self {
+            Self::Machines(machines) => machines.shards.clone(),
+            Self::Containers(nodes) => {
+                let ids = nodes.addresses().into_keys();
+                ids.map(|id| (id, Shard::MAIN)).collect()
+            }
+        }
     }
 
     /// The containers serve only gRPC.

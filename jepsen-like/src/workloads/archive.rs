@@ -54,9 +54,10 @@ pub(super) async fn start(load: &mut Load, bucket_fails: bool) {
     for id in members {
         admin.pinned = Some(id);
         while !(admin.view().await.and_then(|it| it.archive)).is_some_and(|it| it.is_offloaded) {
-            // The log is purged only up to the older of two snapshots, and an idle cluster takes no further one.
+            // The log is purged only up to the older of two snapshots, and an idle cluster takes no further one. They can be
+            // 10 s apart, and retention must not delete the messages before then.
             publish_large(admin, 20).await;
-            admin.pace(100).await;
+            admin.pace(500).await;
         }
     }
     admin.pinned = None;

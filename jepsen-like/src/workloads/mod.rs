@@ -6,6 +6,7 @@ pub(crate) mod exactly_once;
 mod jobs;
 mod keys;
 mod monitor;
+mod owners;
 mod permissions;
 mod producers;
 mod protocols;
@@ -28,7 +29,8 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::context::{Context, Phase};
 use crate::grpc::{Client, Source};
-use crate::run::Plan;
+use crate::plan::Plan;
+use crate::shard::Shard;
 
 /// How long a healthy cluster may take to empty all queues. A run's length divided by `DRAIN_PART` is added, since backlogs and the
 /// records to read back grow with it.
@@ -60,6 +62,8 @@ pub enum Workload {
     Jobs,
     /// A hundred schedules of one second
     Schedules,
+    /// With --shards 2: namespaces that are created, used, deleted, and created again on the other shard
+    Owners,
     /// Publishers with confirms, and workers that requeue and die, over AMQP
     Amqp,
     /// A stream with a group, and a list with a working list, over Redis's protocol
@@ -86,10 +90,29 @@ impl Workload {
     pub fn is_grpc(self) -> bool {
         self < Self::Amqp
     }
+
+    /// Why it cannot be used here, if so.
+    #[must_use]
+    pub fn obstacle(self, is_compose: bool, shards: usize) -> Option<&'static str> {
+        match self {
+            Self::Owners if shards == 1 => Some("it needs --shards 2"),
+            _ if is_compose && !self.is_grpc() => Some("--compose supports `--workload grpc`"),
+            _ => None,
+        }
+    }
+
+    /// Those of gRPC take turns, and the next seed swaps them.
+    fn shard(self, plan: &Plan) -> Shard {
+        match self.is_grpc() {
+            true => Shard((self as usize).wrapping_add(plan.seed as usize) % plan.shards),
+            false => Shard::of_ports(plan.shards),
+        }
+    }
 }
 
 /// The running clients.
 pub(crate) struct Load {
+    /// New queues and clients get its namespace.
     admin: Client,
     clients: u64,
     /// They stop when the drain begins.
@@ -97,7 +120,7 @@ pub(crate) struct Load {
     /// They stop when it is over.
     consumers: JoinSet<()>,
     /// What is drained, in this order: a queue comes before those that its consumers publish to.
-    sources: Vec<Source>,
+    sources: Vec<(Shard, Source)>,
 }
 
 impl Load {
@@ -113,6 +136,7 @@ impl Load {
             archive::start(&mut load, plan.nemeses.iter().any(|it| it.hits_bucket())).await;
         }
         for workload in &plan.workloads {
+            load.admin.enter(workload.shard(plan));
             match workload {
                 Workload::Queue => queue::start(&mut load).await,
                 Workload::Producers => producers::start(&mut load).await,
@@ -125,6 +149,7 @@ impl Load {
                 Workload::Permissions => permissions::start(&mut load).await,
                 Workload::Jobs => jobs::start(&mut load),
                 Workload::Schedules => schedules::start(&mut load),
+                Workload::Owners => owners::start(&mut load),
                 Workload::Amqp => protocols::amqp(&mut load).await,
                 Workload::Redis => protocols::redis(&mut load).await,
                 Workload::Sqs => protocols::sqs(&mut load).await,
@@ -149,7 +174,8 @@ impl Load {
         while let Ok(Some(ended)) = timeout_at(deadline, self.producers.join_next()).await {
             ended?;
         }
-        for source in &self.sources {
+        for (shard, source) in &self.sources {
+            self.admin.enter(*shard);
             loop {
                 let start = context.now();
                 let result = match self.producers.len() {
@@ -197,7 +223,7 @@ impl Load {
 
     fn track(&mut self, source: Source, rules: Rules) {
         self.admin.declare(&source, rules);
-        self.sources.push(source);
+        self.sources.push((self.admin.shard, source));
     }
 
     fn producer<F: Future<Output = ()> + Send + 'static>(&mut self, run: impl FnOnce(Client) -> F) {
@@ -212,7 +238,9 @@ impl Load {
 
     fn client(&mut self) -> Client {
         self.clients += 1;
-        Client::new(&self.admin.context, self.clients)
+        let mut client = Client::new(&self.admin.context, self.clients);
+        client.enter(self.admin.shard);
+        client
     }
 }
 

@@ -6,31 +6,39 @@ use ticketrail_proto::v1::GetClusterRequest;
 
 use super::Load;
 use crate::grpc::{Batch, Client, Source, acknowledge, rpc, settings};
+use crate::shard::Shard;
 
-const QUEUE: &str = "probes";
+/// One for each shard.
+const QUEUES: [&str; 2] = ["probes", "second-probes"];
 
 pub(super) async fn start(load: &mut Load) {
-    load.queue(QUEUE, settings(), &[]).await;
-    load.consumer(|client| client.poll(QUEUE.into(), 150, acknowledge));
     let members = load.admin.context.state().addresses.len();
+    for (shard, queue) in Shard::all(load.admin.context.shards).zip(QUEUES) {
+        load.admin.enter(shard);
+        load.queue(queue, settings(), &[]).await;
+        load.consumer(|client| client.poll(queue.into(), 150, acknowledge));
+        for slot in 0..members {
+            load.producer(|client| probe(client, slot, queue));
+        }
+    }
     for slot in 0..members {
         let sources = load.sources.clone();
-        load.producer(|client| probe(client, slot));
         load.consumer(|client| watch(client, slot, sources));
     }
 }
 
-async fn probe(mut client: Client, slot: usize) {
-    while client.pace(50).await {
+async fn probe(mut client: Client, slot: usize, queue: &str) {
+    // Each shard gets as many as a cluster with one.
+    while client.pace(50 * client.context.shards as u64).await {
         pin(&mut client, slot);
         client
-            .try_publish(&Batch::new(vec![client.item(QUEUE)]))
+            .try_publish(&Batch::new(vec![client.item(queue)]))
             .await;
     }
 }
 
-async fn watch(mut client: Client, slot: usize, sources: Vec<Source>) {
-    for source in sources.iter().cycle() {
+async fn watch(mut client: Client, slot: usize, sources: Vec<(Shard, Source)>) {
+    for (shard, source) in sources.iter().cycle() {
         if !client.is_running() {
             return;
         }
@@ -46,6 +54,7 @@ async fn watch(mut client: Client, slot: usize, sources: Vec<Source>) {
             };
             client.record(&call, status);
         }
+        client.enter(*shard);
         // The answer is in the history.
         let _ = client.count(source).await;
         client.pace(150).await;

@@ -22,7 +22,7 @@ pub(super) async fn start(load: &mut Load) {
 async fn change(mut client: Client) {
     let permissions = vec![Permission {
         right: Right::Publish.into(),
-        namespace: "default".to_owned(),
+        namespace: client.namespace.clone(),
         name: QUEUE.to_owned(),
         group: String::new(),
     }];

@@ -86,6 +86,7 @@ async fn with_sequences(mut client: Client) {
 
 async fn try_streaming(client: &mut Client, producer: &Producer, batch: &Batch) -> bool {
     let mut pipeline = Pipeline::new(producer.clone(), batch.request.items.clone());
+    pipeline.namespace.clone_from(&client.namespace);
     let call = client.call(|node| async move {
         match pipeline.run(&node, &watch::Sender::new(0)).await {
             Ok(()) => Ok(pipeline.ids),

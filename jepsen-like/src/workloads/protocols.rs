@@ -7,8 +7,8 @@ use ticketrail_proto::v1::{QueueKind, QueueSettings, RejectPolicy};
 
 use super::Load;
 use crate::grpc::{Source, acknowledge, settings};
+use crate::plan::name;
 use crate::programs;
-use crate::run::name;
 
 /// How many messages a stream retains: several minutes of them.
 const RETAINED: u64 = 10_000;

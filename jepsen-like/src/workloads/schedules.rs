@@ -107,7 +107,10 @@ async fn create(client: &mut Client, owner: usize, number: usize) -> Option<Recu
 
 /// Waits until each schedule has dealt with all occurrences up to now. One that stands still keeps the drain from ending.
 async fn catch_up(client: &mut Client, all: &[Recurrence]) -> Option<()> {
+    // Each shard has its own clock.
+    client.pinned = client.context.state().members(client.shard).pop();
     let now = unix_ms!(client.view().await?.time_now?);
+    client.pinned = None;
     while client.is_running() {
         let tallies = tally(client).await.unwrap_or_default();
         let has_caught_up = |one: &Recurrence| {

@@ -38,6 +38,20 @@ fn a_cluster_with_an_archive_survives_every_nemesis() {
 }
 
 #[test]
+#[ignore = "takes a minute"]
+fn namespaces_change_their_shard_without_root() {
+    passes(
+        "--minutes 0 --shards 2 --workload queue,owners --nemesis power-cut,isolate-leader,split-shards --unprivileged",
+    );
+}
+
+#[test]
+#[ignore = "takes half an hour"]
+fn two_shards_survive_every_nemesis() {
+    passes("--minutes 30 --shards 2");
+}
+
+#[test]
 #[ignore = "needs Python"]
 fn a_short_run_of_the_other_protocols_breaks_no_promise() {
     passes(

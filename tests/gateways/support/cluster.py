@@ -1,6 +1,7 @@
 """A cluster of real nodes, started from the program that TICKETRAIL_BIN names."""
 
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -14,6 +15,7 @@ import grpc
 import ticketrail
 from ticketrail.errors import is_passing
 from ticketrail.v1 import topology_service_pb2
+from ticketrail.v1.cluster_service_pb2 import CreateShardRequest
 from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
 from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
 
@@ -29,6 +31,10 @@ NODE_ENV = {
 }
 # No test waits for more members of a new group, unless it asks to.
 KAFKA_SETTINGS = {"initial_rebalance_delay_ms": 0}
+CLIENT_ADDRESSES = (
+    *("port", "management_port", "grpc_port", "kafka_port", "kafka_address", "redis_port", "sqs_port", "sqs_url"),
+    *("openwire_port", "stomp_port", "servicebus_port", "mqtt_port"),
+)
 
 
 def program() -> str:
@@ -79,7 +85,8 @@ class Node(Server):
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
         self.kafka_port, self.redis_port, self.sqs_port = (self.reserve_port() for _ in range(3))
         self.openwire_port, self.stomp_port, self.servicebus_port = (self.reserve_port() for _ in range(3))
-        self.mqtt_port = self.reserve_port()
+        self.mqtt_port, self.grpc_port = self.reserve_port(), int(self.endpoint.rpartition(":")[2])
+        self.front = self  # the node that accepts its clients
         self.kafka_address = f"{HOST}:{self.kafka_port}"
         self.sqs_url = f"http://{HOST}:{self.sqs_port}"
         self.data = folder / "data"
@@ -95,6 +102,12 @@ class Node(Server):
             *flags,
         ]
         self._owned.callback(shutil.rmtree, self.data, ignore_errors=True)
+
+    def hide_behind(self, front: "Node") -> None:
+        """Gives its clients the addresses of another node. `endpoint` stays its own, for operators."""
+        self.front = front
+        for name in CLIENT_ADDRESSES:
+            setattr(self, name, getattr(front, name))
 
     def launch(self) -> None:
         """Starts it without waiting."""
@@ -128,10 +141,13 @@ class Node(Server):
         return view.state_machine_version == max(node.state_machine_version_max for node in view.nodes)
 
     def view(self) -> ticketrail.GetClusterResponse:
-        """The cluster as this node sees it. The admin socket answers whatever TLS and users require."""
-        options = [("grpc.default_authority", "localhost")]
-        with grpc.insecure_channel(f"unix:{self.data}/admin.sock", options) as channel:
+        """The cluster as this node sees it."""
+        with self.admin_socket() as channel:
             return ClusterServiceStub(channel).GetCluster(ticketrail.GetClusterRequest(), timeout=PATIENCE_S)
+
+    def admin_socket(self) -> grpc.Channel:
+        """It answers whatever TLS and users require."""
+        return grpc.insecure_channel(f"unix:{self.data}/admin.sock", [("grpc.default_authority", "localhost")])
 
     def metrics(self) -> str:
         status, text = self._page("/metrics")
@@ -159,6 +175,7 @@ class Cluster:
 
     It runs inside a `with`, which fails if a node panics. `activemq`, `redis`, `servicebus`, `sqs` and `kafka` open
     the nodes' ports of those names. `kafka` may also be the settings of `[kafka]`, where None leaves the default.
+    With `relayed`, the nodes' addresses for clients are those of the one node of a second shard, `front`.
     """
 
     def __init__(
@@ -173,6 +190,7 @@ class Cluster:
         servicebus: bool = False,
         sqs: bool = False,
         kafka: bool | Mapping[str, object] = False,
+        relayed: bool = False,
     ) -> None:
         self.folder = folder
         self.nodes = [Node(folder / str(number), number, config, flags, env or {}) for number in range(1, nodes + 1)]
@@ -196,11 +214,21 @@ class Cluster:
                 for name, value in settings.items():
                     if value is not None:
                         node.config = f"kafka.{name} = {json.dumps(value)}\n{node.config}"
+        self._fronts: list[Node] = []
+        if relayed:
+            ports = activemq, redis, servicebus, sqs, kafka
+            front = Cluster(folder / "front", 1, config, [*flags, "--shard=front"], env, *ports)
+            self._fronts, self.kafka_address = front.nodes, front.kafka_address
+            for node in self.nodes:
+                node.hide_behind(front.nodes[0])
 
     def __enter__(self) -> "Cluster":
         with contextlib.ExitStack() as unless_started:
             unless_started.callback(self.close)
+            for node in self._fronts:
+                node.launch()
             self.start()
+            self.attach_front()
             unless_started.pop_all()
         return self
 
@@ -223,6 +251,31 @@ class Cluster:
         """A running follower, or the only node."""
         leader = self.leader()
         return next((node for node in self.nodes if node is not leader and node.is_running()), leader)
+
+    def attach_front(self) -> None:
+        """Adds the shard that relays, if there is one. A restored cluster needs that again."""
+
+        def is_added(node: Node) -> bool:
+            request = CreateShardRequest(name="front", peer_address=node.peer)
+            try:
+                with self.leader().admin_socket() as channel:
+                    ClusterServiceStub(channel).CreateShard(request, timeout=PATIENCE_S)
+            except grpc.RpcError as error:
+                if is_passing(error):
+                    return False
+                raise
+            return True
+
+        for node in self._fronts:
+            wait_for(functools.partial(is_added, node))
+            wait_for(node.serves)
+
+    def catch_up_front(self) -> None:
+        """Returns when a relay knows all changes of users so far. Otherwise that takes up to a second."""
+        for node in self._fronts:
+            with node.admin_socket() as channel:
+                request = topology_service_pb2.ListNamespacesRequest()
+                TopologyServiceStub(channel).ListNamespaces(request, timeout=PATIENCE_S)
 
     def client(self, namespace: str = "", **options: Any) -> ticketrail.Cluster:
         """A client of the project's gRPC library."""
@@ -269,8 +322,8 @@ class Cluster:
         return done
 
     def log(self) -> str:
-        return "".join(node.log() for node in self.nodes)
+        return "".join(node.log() for node in self.nodes + self._fronts)
 
     def close(self) -> None:
-        for node in self.nodes:
+        for node in self.nodes + self._fronts:
             node.close()

@@ -19,6 +19,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     flags = ("--activemq", "--mosquitto", "--rabbitmq", "--redis")
     parser.addoption(*flags, dest="original", action="store_true", help=about)
     parser.addoption("--outside-test", default="", metavar="WORD", help="run only the clients' tests with this word")
+    parser.addoption("--relayed", action="store_true", help="let clients connect to a node of another shard")
     for protocol in OPTIONAL_PORTS:
         parser.addini(f"{protocol}_port", "whether the nodes open this port", type="bool", default=False)
 
@@ -34,6 +35,8 @@ def pytest_runtest_setup(item: pytest.Function) -> None:
     needs_ticketrail = item.get_closest_marker("differs") or {"cluster", "new_cluster"} & set(item.fixturenames)
     if needs_ticketrail and item.config.getoption("original"):
         pytest.skip("only for Ticketrail")
+    if item.config.getoption("relayed") and (direct := item.get_closest_marker("direct")):
+        pytest.skip(*direct.args)
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
@@ -46,13 +49,17 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
 
 
 def ports(config: pytest.Config) -> dict[str, Any]:
-    return {protocol: config.getini(f"{protocol}_port") for protocol in OPTIONAL_PORTS}
+    """The arguments of `Cluster` that say where clients connect."""
+    opened = {protocol: config.getini(f"{protocol}_port") for protocol in OPTIONAL_PORTS}
+    return opened | {"relayed": config.getoption("relayed")}
 
 
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Cluster]:
     """The shared cluster. A test that stops nodes or creates users takes `new_cluster`."""
-    with Cluster(tmp_path_factory.mktemp("shared"), **ports(pytestconfig)) as cluster:
+    # A relay chooses any node of the owner, and tests must know which one serves them.
+    nodes = 1 if pytestconfig.getoption("relayed") else 3
+    with Cluster(tmp_path_factory.mktemp("shared"), nodes, **ports(pytestconfig)) as cluster:
         yield cluster
 
 

@@ -8,9 +8,9 @@ from support.cluster import Cluster
 from support.waiting import wait_for
 
 
-def new_shard(main: Cluster, name: str, nodes: int = 1, config: str = "", **ports: Any) -> Cluster:
+def new_shard(main: Cluster, name: str, nodes: int = 1, config: str = "", folder: str = "", **ports: Any) -> Cluster:
     """Its nodes, which are not started yet. `config` is as for `main`."""
-    return Cluster(main.folder / name, nodes, config, [f"--shard={name}"], **ports)
+    return Cluster(main.folder / (folder or name), nodes, config, [f"--shard={name}"], **ports)
 
 
 @contextlib.contextmanager

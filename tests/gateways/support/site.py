@@ -36,12 +36,16 @@ class Site:
         self.cluster.__exit__()
 
     def cli(self, *arguments: object, **options: Any) -> str:
-        return self.cluster.cli(*arguments, env=self.env, **options).stdout.strip()
+        output = self.cluster.cli(*arguments, env=self.env, **options).stdout.strip()
+        if any(str(it).startswith("--home") for it in arguments):
+            # A relay that still knows the old home ends a new connection, too.
+            self.cluster.catch_up_front()
+        return output
 
     def become_admin(self) -> None:
         token = self.cli("user", "create", "ops")
         self.cli("user", "allow", "ops", "admin")
-        self.env["TICKETRAIL_TOKEN"] = self.node.metrics_token = token
+        self.env["TICKETRAIL_TOKEN"] = self.node.metrics_token = self.node.front.metrics_token = token
 
     def require_login(self) -> None:
         self.become_admin()

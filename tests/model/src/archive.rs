@@ -28,14 +28,6 @@ impl Model {
     ) -> Result<Outcome, Rejection> {
         let mut changed = self.archive.clone();
         changed.apply(index, self.wall_now, c)?;
-        if self
-            .catalog
-            .row
-            .as_ref()
-            .is_some_and(|it| it.shards.len() > 1)
-        {
-            return Err(invalid("archive"));
-        }
         changed.packs.sort_by_key(|(first, _)| *first);
         changed.retired.sort_by_key(|(key, _)| *key);
         if changed.retired.iter().any(|(_, it)| it.pack.is_some()) {

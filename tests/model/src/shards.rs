@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use ticketrail_core::State;
-use ticketrail_core::archive::ArchiveMode;
 use ticketrail_core::command::ChangeCatalog;
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::shard::{CatalogRow, MAIN, Placement, Shard, ShardId};
@@ -43,20 +42,38 @@ impl Model {
     pub(super) fn change_catalog(&mut self, c: &ChangeCatalog) -> Answer {
         let need = |holds: bool| holds.then_some(()).ok_or(invalid("shard"));
         let mut new = self.catalog.clone();
+        let (cluster_id, hash_seed) = self.bootstrapped.unwrap_or_default();
+        let main = Shard {
+            name: MAIN.to_owned(),
+            cluster_id,
+            hash_seed,
+            ..Shard::default()
+        };
+        let first = CatalogRow {
+            shards: vec![main],
+            ..CatalogRow::default()
+        };
         match c {
+            ChangeCatalog::Attach(back) => {
+                check_name("shard", &back.name)?;
+                need((1..=ShardId::LAST.0).contains(&back.id.0))?;
+                let row = new.row.get_or_insert(first);
+                let mut all = BTreeMap::from_iter(row.shards.drain(..).map(|it| (it.id, it)));
+                let old = all.remove(&back.id);
+                need(old.iter().all(|it| it.name == back.name))?;
+                need(all.values().all(|it| it.name != back.name))?;
+                need(all.values().all(|it| it.cluster_id != back.cluster_id))?;
+                let newer = old.filter(|it| {
+                    (it.cluster_id, it.hash_seed) == (back.cluster_id, back.hash_seed)
+                        && it.nodes_index >= back.nodes_index
+                });
+                all.insert(back.id, newer.unwrap_or(back.clone()));
+                row.shards = all.into_values().collect();
+                row.last_shard = row.last_shard.max(back.id);
+            }
             ChangeCatalog::Add(shard) => {
                 check_name("shard", &shard.name)?;
-                let (cluster_id, hash_seed) = self.bootstrapped.unwrap_or_default();
-                let main = Shard {
-                    name: MAIN.to_owned(),
-                    cluster_id,
-                    hash_seed,
-                    ..Shard::default()
-                };
-                let row = new.row.get_or_insert(CatalogRow {
-                    shards: vec![main],
-                    ..CatalogRow::default()
-                });
+                let row = new.row.get_or_insert(first);
                 let identity = |it: &Shard| (it.name.clone(), it.cluster_id, it.hash_seed);
                 if row.shards.iter().any(|it| identity(it) == identity(shard)) {
                     return Ok(Outcome::Done);
@@ -66,12 +83,6 @@ impl Model {
                     row.shards
                         .iter()
                         .all(|it| it.cluster_id != shard.cluster_id),
-                )?;
-                need(
-                    self.archive
-                        .row
-                        .as_ref()
-                        .is_none_or(|it| it.mode == ArchiveMode::Off),
                 )?;
                 if row.last_shard == ShardId::LAST {
                     let (what, limit) = ("shards", 32);

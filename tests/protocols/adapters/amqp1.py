@@ -78,7 +78,11 @@ class Amqp1(Client):
         return bodies
 
     def close(self):
-        # Proton does not notice a node that dies meanwhile.
+        if self.connection.closing:
+            return
+        # Once it closes, Proton notices no broken connection, and spins until its timeout.
+        with contextlib.suppress(ProtonException):
+            self.connection.wait(lambda: False, 0.01)
         self.connection.timeout = 3
         with contextlib.suppress(ProtonException):
             self.connection.close()

@@ -80,6 +80,11 @@ class Client(contextlib.AbstractContextManager["Client"]):
         return cls
 
     @classmethod
+    def with_long_leases(cls) -> type["Client"]:
+        """An adapter whose `receive` keeps its messages however slow the node is."""
+        return cls
+
+    @classmethod
     def create(cls, access: Access) -> str:
         """Returns the name of a new queue that this node serves. It begins with the user's name."""
         with cls(access, new_name(access.user or "jobs")) as client:

@@ -40,7 +40,7 @@ class Grpc(Client):
 
     @staticmethod
     def port_of(node):
-        return int(node.endpoint.rpartition(":")[2])
+        return node.grpc_port
 
     def declare(self):
         TopologyServiceStub(self.channel).CreateQueue(ticketrail.CreateQueueRequest(name=self.queue), **self.options)

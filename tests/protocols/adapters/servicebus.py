@@ -15,7 +15,7 @@ from adapters.client import BATCH_MAX, WAIT_S, Client
 
 QUEUE = """<entry xmlns="http://www.w3.org/2005/Atom"><content type="application/xml">
 <QueueDescription xmlns="http://schemas.microsoft.com/netservices/2010/10/servicebus/connect">
-<LockDuration>PT5S</LockDuration></QueueDescription></content></entry>"""
+<LockDuration>{}</LockDuration></QueueDescription></content></entry>"""
 NO_LOGIN = "SharedAccessSignature sr=localhost&sig=&se=9999999999&skn=RootManageSharedAccessKey"
 # The SDK ends a connection that takes no bytes for a second, and relies on its retries.
 DEFAULT_SOCKET_SETTINGS["TCP_USER_TIMEOUT"] = 0
@@ -38,6 +38,9 @@ class ServiceBus(Client):
     may_pause_reading_for_ever = True
     answers_in_one_piece = False
 
+    # A receiver cannot choose its lock, and `take` needs a short one.
+    lock_duration = "PT5S"
+
     port_of = staticmethod(Amqp.port_of)
     # Its own changes go to another port.
     leave_audit_entry = Amqp.leave_audit_entry
@@ -52,6 +55,10 @@ class ServiceBus(Client):
         self.sender = self.bus.get_queue_sender(queue, socket_timeout=min(access.timeout_s, WAIT_S))
         self.receiver = self.bus.get_queue_receiver(queue)
 
+    @classmethod
+    def with_long_leases(cls):
+        return type(cls.__name__, (cls,), {"lock_duration": "PT5M"})
+
     def get_token(self, *_):
         return AccessToken(self.access.token or NO_LOGIN, int(time.time()) + 3600)
 
@@ -62,7 +69,8 @@ class ServiceBus(Client):
         else:
             admin = http.client.HTTPConnection(*address)
         with contextlib.closing(admin):
-            admin.request("PUT", f"/{self.queue}", QUEUE, {"Authorization": self.get_token().token})
+            queue = QUEUE.format(self.lock_duration)
+            admin.request("PUT", f"/{self.queue}", queue, {"Authorization": self.get_token().token})
             if (answer := admin.getresponse()).status not in (http.HTTPStatus.CREATED, http.HTTPStatus.CONFLICT):
                 raise ServiceBusError(answer.read().decode())
 

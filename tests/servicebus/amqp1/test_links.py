@@ -5,7 +5,7 @@ import uuid
 import pytest
 from proton import Delivery, Message, int32, symbol
 from proton.reactor import DurableSubscription, Selector
-from proton.utils import LinkDetached
+from proton.utils import ConnectionClosed, LinkDetached
 from support import get, objects, wait_for
 
 
@@ -112,3 +112,11 @@ def test_messages_pass_to_and_from_amqp_0_9_1_on_the_same_port(node, connection,
         assert (body, properties.headers) == (b"out", {"n": 1})
         channel.basic_publish("", name, b"in")
     assert connection.create_receiver(name).receive().body == b"in"
+
+
+def test_a_client_beyond_the_limit_of_connections_is_told_why(new_cluster, connect):
+    limit = 8
+    (node,) = new_cluster(config=f"limits.connections_max = {limit}").nodes
+    with pytest.raises(ConnectionClosed, match="limits.connections_max"):
+        for _ in range(2 * limit):
+            connect(at=node)

@@ -132,7 +132,7 @@ def test_concurrent_changes_all_take_effect_and_none_revives_a_subscription(sns,
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("creator", ["SQS", "command line"])
+@pytest.mark.parametrize("creator", ["SQS", "command line", "topology"])
 def test_a_subscription_outlives_its_queue_and_serves_the_next_one_of_that_name(sqs, sns, topic, queue, cli, creator):
     def publish(*kinds):
         for kind in kinds:
@@ -145,7 +145,10 @@ def test_a_subscription_outlives_its_queue_and_serves_the_next_one_of_that_name(
     assert [one["SubscriptionArn"] for one in listed] == [subscription.arn]
     subscription.set(FilterPolicy={"kind": ["sent", "lost"]})
 
-    Queue.create(sqs) if creator == "SQS" else cli("queue", "create", "jobs")
+    if creator == "topology":
+        cli("topology", "apply", "-", input="[queues.jobs]")
+    else:
+        Queue.create(sqs) if creator == "SQS" else cli("queue", "create", "jobs")
     publish("paid", "sent", "lost")
     assert bodies(queue.receive()) == ["sent", "lost"]
     assert "amq.deleted" not in cli("exchange", "list").stdout

@@ -40,6 +40,7 @@ impl Cluster {
                 mesh.add(id, &node.peer_address)
             );
         }
+        how += &self.template.more;
         start::write_config(&node.folder, &format!("{}{how}", start::own(id, &node)));
         let before = self.nodes.insert(id, node);
         assert!(before.is_none(), "node {id} is there already");

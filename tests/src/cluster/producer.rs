@@ -136,6 +136,8 @@ pub async fn publish(nodes: &[Clients], request: &PublishRequest) -> PublishResp
 pub struct Pipeline {
     /// Who publishes; `next` is the sequence of the first item.
     pub producer: Producer,
+    /// The producer's namespace; empty for the default one.
+    pub namespace: String,
     /// What, in order.
     pub items: Vec<PublishItem>,
     /// Messages of a frame.
@@ -155,6 +157,7 @@ impl Pipeline {
         let (ids, duplicates) = (BTreeMap::new(), 0);
         Self {
             producer,
+            namespace: String::new(),
             items,
             batch: 50,
             pace: Duration::ZERO,
@@ -179,9 +182,9 @@ impl Pipeline {
         let first = self.producer.next;
         let (asks, requests) = mpsc::channel(16);
         let open = PublishOpen {
+            namespace: self.namespace.clone(),
             producer_id: self.producer.id.clone(),
             epoch: self.producer.epoch,
-            ..PublishOpen::default()
         };
         send(&asks, Ask::Open(open)).await?;
         let mut client = clients.publisher.clone();

@@ -51,7 +51,6 @@ pub struct Builder {
     alone: bool,
     links: bool,
     client_links: bool,
-    more: String,
     template: Template,
     environment: BTreeMap<(NodeId, String), String>,
 }
@@ -62,6 +61,8 @@ pub(super) struct Template {
     host: fn(NodeId) -> Ipv4Addr,
     disk: Option<(u64, FileSystem)>,
     environment: BTreeMap<String, String>,
+    /// The last lines of the configuration file. They may begin a table.
+    pub(super) more: String,
 }
 
 impl Template {
@@ -94,11 +95,11 @@ impl Default for Builder {
             alone: false,
             links: false,
             client_links: false,
-            more: String::new(),
             template: Template {
                 host: |_| Ipv4Addr::LOCALHOST,
                 disk: None,
                 environment: test_environment(),
+                more: String::new(),
             },
             environment,
         }
@@ -173,8 +174,8 @@ impl Builder {
     /// More top-level lines for the configuration file of each node.
     #[must_use]
     pub fn config(mut self, lines: &str) -> Self {
-        self.more.push_str(lines);
-        self.more.push('\n');
+        self.template.more.push_str(lines);
+        self.template.more.push('\n');
         self
     }
 
@@ -228,7 +229,7 @@ impl Builder {
         for (id, node) in &nodes {
             write_config(
                 &node.folder,
-                &config(*id, node, cluster_id, &members, &self.more),
+                &config(*id, node, cluster_id, &members, &self.template.more),
             );
         }
         let cluster = Cluster {

@@ -22,7 +22,8 @@ async fn an_active_consumer_moves_to_the_leader_and_gets_each_message_once() {
     let (mut consumer, before) = until("a consumer on a follower", PATIENCE, async || {
         // With a fixed prefetch and a long lease, a slow machine causes no redelivery.
         let options = own.consumer("orders").prefetch(200).lease(secs(600));
-        let consumer = options.start().await.unwrap();
+        // Each batch takes a commit, and a busy machine does not reach the product's rate.
+        let consumer = options.active_from(1).start().await.unwrap();
         let before = listed(&client, &consumer.queue().name()).await;
         if before.node_id == leader().await {
             consumer.close().await.unwrap();

@@ -177,7 +177,16 @@ impl Line {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_call_needs_the_rights_of_its_line() {
-    let mut shop = Shop::open().await;
+    check_all_lines(Shop::open(false).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "repeats the whole table"]
+async fn a_call_at_another_shard_needs_the_same_rights() {
+    check_all_lines(Shop::open(true).await).await;
+}
+
+async fn check_all_lines(mut shop: Shop) {
     let admin = Who::With(vec![Right::Admin]);
     let mut wrong = Vec::new();
     for line in lines::all() {
@@ -201,7 +210,7 @@ async fn each_call_needs_the_rights_of_its_line() {
     assert!(wrong.is_empty(), "\n{}\n", wrong.join("\n"));
 }
 
-/// The cluster has one node, one shard, no bucket and no open transaction, and its job has nothing to do.
+/// The cluster has one node, no shard `events`, no bucket and no open transaction, and its job has nothing to do.
 fn may_fail(call: &str) -> bool {
     call.ends_with("_node")
         || call.ends_with("_job")

@@ -51,6 +51,7 @@ pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Node>,
     folder: TempDir,
     bootstrap: Option<String>,
+    shard: Option<String>,
     limits: RawLimits,
     tracing: RawTracing,
     users: RawUsers,
@@ -122,6 +123,36 @@ impl Cluster {
         tracing: RawTracing,
         is_closed: bool,
     ) -> Self {
+        let mut cluster = Self::launch(each, limits, tracing, is_closed, None).await;
+        cluster.serving().await;
+        cluster
+    }
+
+    /// Starts a shard of one node, and adds it to this cluster.
+    pub(crate) async fn add_shard(&self, name: &str) -> Self {
+        let (limits, tracing) = (RawLimits::default(), RawTracing::default());
+        let plain = vec![RawTls::default()];
+        let mut shard = Self::launch(plain, limits, tracing, false, Some(name)).await;
+        let request = v1::CreateShardRequest {
+            name: name.to_owned(),
+            peer_address: shard.nodes[0].peer_address.clone(),
+        };
+        let until = tokio::time::Instant::now() + PATIENCE;
+        while let Err(refusal) = self.cluster(0).create_shard(request.clone()).await {
+            assert!(tokio::time::Instant::now() < until, "{refusal}");
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        shard.serving().await;
+        shard
+    }
+
+    async fn launch(
+        each: Vec<RawTls>,
+        limits: RawLimits,
+        tracing: RawTracing,
+        is_closed: bool,
+        shard: Option<&str>,
+    ) -> Self {
         let (token, first_admin_token_sha256) = is_closed.then(new_token).unzip();
         let mut nodes = Vec::new();
         let mut listeners = Vec::new();
@@ -148,6 +179,7 @@ impl Cluster {
             nodes,
             folder,
             bootstrap: Some(bootstrap),
+            shard: shard.map(str::to_owned),
             limits,
             tracing,
             users: RawUsers {
@@ -161,7 +193,6 @@ impl Cluster {
         for (place, bound) in listeners.into_iter().enumerate() {
             cluster.run(place, bound);
         }
-        cluster.serving().await;
         cluster
     }
 
@@ -173,6 +204,7 @@ impl Cluster {
             peer_listen: Some(node.peer_address.clone()),
             data_dir: Some(self.folder_of(place)),
             bootstrap: self.bootstrap.clone(),
+            shard: self.shard.clone(),
             election_timeout_ms: Some(ELECTION_TIMEOUT_MS),
             limits: self.limits.clone(),
             tracing: self.tracing.clone(),

@@ -1,16 +1,16 @@
 //! A node that was away for longer than the log goes back comes back by snapshot, and serves, while the
 //! others have a backlog and go on with what they do.
 
-use std::fs;
 use std::time::Instant;
 
 use bytes::Bytes;
+use ticketrail_proto::v1::ListNamespacesRequest;
 use ticketrail_tests::cluster::NodeId;
 use ticketrail_tests::cluster::checks::{agreed, conserved};
 use ticketrail_tests::cluster::consumer::{self, body};
 use ticketrail_tests::cluster::members::Entrance;
 use ticketrail_tests::cluster::producer::{item, publish};
-use ticketrail_tests::cluster::{Clients, Cluster, Consumer, Producer, secs, until};
+use ticketrail_tests::cluster::{Clients, Cluster, Consumer, Producer, secs, until, within};
 
 use crate::membership::hand_over_to;
 use crate::number;
@@ -34,11 +34,11 @@ fn others(cluster: &Cluster, away: NodeId) -> Vec<NodeId> {
     ids.filter(|id| *id != away).collect()
 }
 
-/// Publishes so much, and on until the nodes that run have purged what the one that is away would need.
-async fn outgrow(cluster: &Cluster, away: NodeId, producer: &mut Producer) -> u64 {
+/// Publishes `mib`, and on until the nodes that run have purged what the one that is away would need.
+async fn outgrow(cluster: &Cluster, away: NodeId, producer: &mut Producer, mib: usize) -> u64 {
     let others = || others(cluster, away).into_iter();
     let nodes: Vec<Clients> = others().map(|id| cluster.on(id)).collect();
-    let least = (number("TICKETRAIL_AWAY_MIB", AWAY_MIB) << 20) / (BATCH * BODY_BYTES);
+    let least = (mib << 20) / (BATCH * BODY_BYTES);
     let mut batches = 0;
     let deadline = Instant::now() + secs(600);
     loop {
@@ -90,7 +90,8 @@ async fn comes_back(way: Away) {
         Away::Paused => cluster.pause(away),
         Away::Killed => cluster.kill(away),
     }
-    let published = outgrow(&cluster, away, &mut producer).await;
+    let mib = number("TICKETRAIL_AWAY_MIB", AWAY_MIB);
+    let published = outgrow(&cluster, away, &mut producer, mib).await;
     let installed = installs(&cluster, away);
     match way {
         Away::Paused => cluster.resume(away),
@@ -146,15 +147,34 @@ async fn a_node_fetches_the_snapshot_of_a_leader_that_joined_while_it_was_away()
     let away = cluster.follower().await;
     cluster.kill(away);
     cluster.prepare_node(4, Entrance::Join);
-    let file = cluster.settings_file(4);
-    fs::write(&file, fs::read_to_string(&file).unwrap() + KEEP_LITTLE).unwrap();
     cluster.spawn(4);
     cluster.voters_are(&[1, 2, 3, 4]).await;
-    let published = outgrow(&cluster, away, &mut producer).await;
+    let mib = number("TICKETRAIL_AWAY_MIB", AWAY_MIB);
+    let published = outgrow(&cluster, away, &mut producer, mib).await;
     hand_over_to(&cluster, 4).await;
     cluster.spawn(away);
     cluster.serves(away).await;
     assert_eq!(installs(&cluster, away), 1);
     assert_eq!(cluster.stats(BACKLOG).await.published, published);
     agreed(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_fetches_a_snapshot_tells_its_clients_so() {
+    let slowly = format!("{KEEP_LITTLE}fetch_bytes_per_second = 65536");
+    let cluster = Cluster::builder().config(&slowly).start().await;
+    cluster.queue(BACKLOG).create().await;
+    let mut producer = Producer::open(&cluster, "away").await;
+    let away = cluster.follower().await;
+    cluster.kill(away);
+    outgrow(&cluster, away, &mut producer, 16).await;
+    cluster.spawn(away);
+    until("a refusal that names the snapshot", secs(30), async || {
+        let request = within(secs(1), ListNamespacesRequest::default());
+        match cluster.on(away).topology.list_namespaces(request).await {
+            Err(status) if status.message().contains("fetching a snapshot") => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await;
 }

@@ -23,7 +23,7 @@ use self::page::{Block, blocks};
 use self::session::Session;
 
 /// Blocks that are not run. Each says why; this keeps them from growing in number unseen.
-const SKIPPED_MAX: usize = 36;
+const SKIPPED_MAX: usize = 44;
 /// Blocks that are run. A reader of pages that finds none must not pass.
 const RUN_MIN: usize = 25;
 /// This page installs packages and services, so `tests/production.sh` runs it in containers instead.

@@ -104,7 +104,11 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
     };
     let opened = match opened {
         Ok(opened) => opened,
-        Err(end) => return socket.close(end).boxed().await,
+        Err(end) => {
+            // A relay learns why at once, and not after a wait for `close-ok`.
+            socket.reader.take_recording();
+            return socket.close(end).boxed().await;
+        }
     };
     if amqp.enforces_heartbeats && !opened.heartbeat.is_zero() {
         socket.expect_heartbeats(opened.heartbeat);
@@ -169,7 +173,7 @@ async fn watch_node(opened: &Opened) -> Exception {
         () = gateway.stopping.ends() => gateway.shutting_down().into(),
         () = gateway.quorum_loss.begins() => cut_off(),
         problem = shared.caller.shut_out() => Exception::from(problem).with_code(Code::ConnectionForced),
-        () = shared.connection.closed_by_operator() => Exception::new(Code::ConnectionForced, "an operator has closed this connection"),
+        why = shared.connection.closed_by_node() => Exception::new(Code::ConnectionForced, why),
         exception = shared.topology.lost() => exception,
         never = heartbeats => never,
         never = blocks => never,

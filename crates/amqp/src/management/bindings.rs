@@ -102,7 +102,7 @@ impl Request<'_> {
                 unless_deleted(self.list_bindings(&namespace, &ends, &mut listing).await)?;
             }
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 
     pub(super) async fn binding(

@@ -13,7 +13,9 @@ use ticketrail_rabbitmq::{namespace_of, virtual_host_of};
 
 use super::answer::{self, Answer};
 use super::listing::Listing;
+use super::memory::AnswerMemory;
 use super::request::{Request, node_name};
+use super::shards::Scope;
 use crate::connection::PROTOCOL;
 
 const ORDER: &[&str] = &["vhost", "name"];
@@ -28,16 +30,23 @@ impl Request<'_> {
                 .add(&name_of(&connection), || describe(node, &connection))
                 .await?;
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 
     pub(super) async fn connection_named(&self, name: &str) -> Result<Answer, Problem> {
         let (client_address, _) = name.split_once(ARROW).unwrap_or_default();
         let found = self.connections_in(None, Some(client_address)).await?;
-        Ok(match found.iter().find(|(_, one)| name_of(one) == name) {
-            Some((node, one)) => answer::ok(&self.query.columns_of(describe(*node, one))),
+        let own = found.iter().find(|(_, one)| name_of(one) == name);
+        let own = own.map(|(node, one)| self.query.columns_of(describe(*node, one)));
+        if own.is_some() || self.scope == Scope::Part {
+            return Ok(answer::ok(&own.unwrap_or_default()));
+        }
+        let parts = self.parts(&mut AnswerMemory::new(self).await?).await?;
+        let answer = match parts.answers.iter().find(|it| !it.is_null()) {
+            Some(other) => answer::ok(other),
             None => answer::not_found("no node that answers has such a connection"),
-        })
+        };
+        Ok(parts.mark(answer))
     }
 
     pub(super) async fn channels(&self, virtual_host: Option<&str>) -> Result<Answer, Problem> {
@@ -50,7 +59,7 @@ impl Request<'_> {
                     .await?;
             }
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 
     /// The numbers of connections and of channels.

@@ -48,7 +48,7 @@ impl Request<'_> {
                 }
             }
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 }
 

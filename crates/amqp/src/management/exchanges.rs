@@ -33,7 +33,7 @@ impl Request<'_> {
                 unless_deleted(self.list_exchanges(&namespace, &mut listing).await)?;
             }
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 
     pub(super) async fn exchange(&self, virtual_host: &str, name: &str) -> Result<Answer, Problem> {

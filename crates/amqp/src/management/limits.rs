@@ -25,6 +25,8 @@ pub(super) const LIST_BYTES_MAX: u32 = 32 << 20;
 pub(super) const GROWTH_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How long a list is built before the node's other tasks get their turn.
 pub(super) const WORK_TIME_MAX: Duration = Duration::from_millis(1);
+/// How long a list waits for the part of another shard.
+pub(super) const SHARD_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// A rate is the average since an earlier request, which is this old.
 pub(super) const RATE_WINDOW_MIN: Duration = Duration::from_secs(5);

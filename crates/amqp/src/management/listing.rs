@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use http::StatusCode;
-use serde_json::Value;
+use serde_json::{Value, json};
 use ticketrail_broker::Problem;
 use ticketrail_proto::error::Reason;
 use ticketrail_rabbitmq::{BadPattern, Pattern};
@@ -17,6 +17,7 @@ use super::limits::{
 use super::memory::AnswerMemory;
 use super::query::{Query, field};
 use super::request::Request;
+use super::shards::{Parts, Scope};
 
 pub(super) struct Listing {
     query: Query,
@@ -24,6 +25,8 @@ pub(super) struct Listing {
     filter_time: Duration,
     /// The places of the requested page among the items that pass the filter.
     page: Option<Range<usize>>,
+    /// The places of those that are kept.
+    kept: Range<usize>,
     is_sorted: bool,
     order: &'static [&'static str],
     total_count: usize,
@@ -47,20 +50,33 @@ struct Item {
     json: String,
 }
 
+/// What a shard sends of its list: both counts, and the fields of its items.
+type Part = (usize, usize, Vec<((f64, String), String, String)>);
+
 impl Listing {
     pub(super) async fn new(request: &Request<'_>) -> Result<Self, Problem> {
         let query = request.query.clone();
         let size = query.number("page_size", PAGE_MAX)?.unwrap_or(PAGE_DEFAULT);
         let page = query.number("page", u32::MAX as usize / PAGE_MAX)?;
         let memory = AnswerMemory::new(request).await?;
+        let page = page.map(|number| (number - 1) * size..number * size);
+        let is_sorted = query.text("sort").is_some() || query.flag("sort_reverse");
+        let is_merged = request.scope != Scope::Own;
+        let kept = match page.clone().filter(|_| !is_sorted) {
+            // The items of older shards come first, and their number is not known yet.
+            Some(page) if is_merged => 0..page.end,
+            Some(page) => page,
+            None => 0..usize::MAX,
+        };
         // Compiling a regular expression can take long enough to hold up other clients.
         let built = spawn_blocking(move || {
             Ok(Self {
                 filter: Filter::of(&query)?,
                 filter_time: Duration::ZERO,
-                page: page.map(|number| (number - 1) * size..number * size),
-                is_sorted: query.text("sort").is_some() || query.flag("sort_reverse"),
-                order: &[],
+                page,
+                kept,
+                is_sorted,
+                order: if is_merged { &["vhost"] } else { &[] },
                 query,
                 total_count: 0,
                 filtered_count: 0,
@@ -102,12 +118,7 @@ impl Listing {
         }
         let place = self.filtered_count;
         self.filtered_count += 1;
-        if !self.is_sorted
-            && self
-                .page
-                .as_ref()
-                .is_some_and(|page| !page.contains(&place))
-        {
+        if !self.kept.contains(&place) {
             return Ok(());
         }
         let object = describe();
@@ -141,7 +152,43 @@ impl Listing {
         Ok(())
     }
 
-    pub(super) fn finish(mut self) -> Answer {
+    /// The answer, with the items of the other shards if it is to cover them.
+    pub(super) async fn finish(mut self, request: &Request<'_>) -> Result<Answer, Problem> {
+        match request.scope {
+            Scope::Own => Ok(self.answer()),
+            Scope::Part => {
+                let items = self.items.into_iter().map(|it| (it.key, it.order, it.json));
+                let part: Part = (self.total_count, self.filtered_count, items.collect());
+                Ok(self.memory.answer(json!(part).to_string()))
+            }
+            Scope::Whole => {
+                let mut parts = request.parts(&mut self.memory).await?;
+                self.merge(&mut parts)?;
+                Ok(parts.mark(self.answer()))
+            }
+        }
+    }
+
+    /// Every node puts the shards in the same order, so the pages of a list may come from different ones.
+    fn merge(&mut self, parts: &mut Parts) -> Result<(), Problem> {
+        let mut by_shard: Vec<Vec<Item>> = Vec::new();
+        for part in parts.answers.drain(..) {
+            let (total, filtered, items): Part = serde_json::from_value(part)
+                .map_err(|_| Problem::being_upgraded("a list of all shards"))?;
+            self.total_count += total;
+            self.filtered_count += filtered;
+            let item = |(key, order, json)| Item { key, order, json };
+            by_shard.push(items.into_iter().map(item).collect());
+        }
+        by_shard.insert(parts.older, std::mem::take(&mut self.items));
+        let page = self.page.clone().filter(|_| !self.is_sorted);
+        let kept = page.unwrap_or(0..usize::MAX);
+        let all = by_shard.into_iter().flatten();
+        self.items = all.take(kept.end).skip(kept.start).collect();
+        Ok(())
+    }
+
+    fn answer(mut self) -> Answer {
         self.items.sort_by(|a, b| {
             a.key
                 .0

@@ -24,6 +24,7 @@ mod query;
 mod queues;
 mod request;
 mod routes;
+mod shards;
 mod virtual_hosts;
 
 use std::sync::Arc;

@@ -21,13 +21,17 @@ impl Request<'_> {
         for (node, described) in self.describe_nodes().await? {
             listing.add(&node_name(node), || described).await?;
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 
     /// Monitors make up a name such as `rabbit@node-2`, often from the first word of the host that they call. That one means this node.
     pub(super) async fn node_named(&self, name: &str) -> Result<Answer, Problem> {
         let (_, wanted) = name.split_once('@').unwrap_or_default();
-        let host = self.headers.get(HOST).and_then(|host| host.to_str().ok());
+        let host = self
+            .head
+            .headers
+            .get(HOST)
+            .and_then(|host| host.to_str().ok());
         let is_called = host.and_then(|host| host.split(['.', ':']).next()) == Some(wanted);
         let nodes = self.describe_nodes().await?;
         let by_id = nodes

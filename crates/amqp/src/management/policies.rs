@@ -40,7 +40,7 @@ impl Request<'_> {
                 }
             }
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 
     pub(super) async fn policy(&self, virtual_host: &str, name: &str) -> Result<Answer, Problem> {

@@ -40,7 +40,7 @@ impl Request<'_> {
         };
         self.api.gateway.limits.check_body(content.body.len())?;
         let topology = self.enter(virtual_host).await?;
-        let header = self.headers.get(AUTHORIZATION);
+        let header = self.head.headers.get(AUTHORIZATION);
         let login = header.and_then(|header| claimed_user(header.as_bytes()));
         let publishing = publish_one(&topology, &self.broker, login.as_deref(), content);
         let is_routed = Box::pin(publishing).await?;

@@ -27,7 +27,7 @@ impl Request<'_> {
                 unless_deleted(self.list_queues(&namespace, &mut listing).await)?;
             }
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 
     pub(super) async fn queue(&self, virtual_host: &str, name: &str) -> Result<Answer, Problem> {

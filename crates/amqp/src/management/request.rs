@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use http::HeaderMap;
+use http::request::Parts;
 use ticketrail_broker::limits::PAGE_MAX;
 use ticketrail_broker::{
     AuthorizedBroker, Name, Namespace, Page, PageSize, Problem, Resource, group_queue_name,
@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::counts::{Counts, History};
 use super::query::Query;
+use super::shards::Scope;
 use crate::exception::Exception;
 use crate::topology::Topology;
 use crate::wire::Method;
@@ -32,7 +33,8 @@ pub(super) struct Api {
 pub(super) struct Request<'a> {
     pub(super) api: &'a Api,
     pub(super) connection: &'a Connection,
-    pub(super) headers: &'a HeaderMap,
+    pub(super) head: &'a Parts,
+    pub(super) scope: Scope,
     pub(super) broker: AuthorizedBroker,
     pub(super) query: Query,
     pub(super) deadline: Instant,

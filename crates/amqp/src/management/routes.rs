@@ -9,7 +9,7 @@ use http::{HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use ticketrail_broker::{CallKind, Credentials, Problem};
 use ticketrail_gateway::access::{Need, Presented};
-use ticketrail_gateway::http::{RequestBody, is_from_web_page};
+use ticketrail_gateway::http::{RequestBody, is_from_web_page, relay};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::{Call, Route};
 use ticketrail_proto::error::Reason;
@@ -21,6 +21,7 @@ use super::bindings::Ends;
 use super::overview::feature_flags;
 use super::query::Query;
 use super::request::{Api, Request};
+use super::shards::{self, Scope};
 use crate::exception::Exception;
 use crate::shared::count_failure;
 
@@ -84,6 +85,16 @@ pub(super) async fn answer(
     if let Some(client) = &connection.client {
         client.introduce(|| header(USER_AGENT).unwrap_or_default());
     }
+    // This comes before the gate, so that the troubles of this shard refuse no request for another.
+    let refused = |problem: Problem| answer::refusal(&problem.into(), &head.method);
+    match shards::owner(&api.gateway, connection, path).await {
+        Ok(None) => {}
+        Ok(Some(shard)) => {
+            let relayed = relay(&api.gateway, connection, shard, head, body);
+            return relayed.boxed().await.unwrap_or_else(refused);
+        }
+        Err(problem) => return refused(problem),
+    }
     let method = method(resource);
     let mut call = Call::new(&method, kind, Credentials::None);
     call.presented = Presented::Header(header(AUTHORIZATION));
@@ -102,7 +113,8 @@ pub(super) async fn answer(
             broker: admitted.broker,
             api,
             connection,
-            headers: &head.headers,
+            head,
+            scope: Scope::of(&api.gateway, connection, path),
             query: Query::parse(head.uri.query().unwrap_or_default()),
             deadline: call.deadline,
         };

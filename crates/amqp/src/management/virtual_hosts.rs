@@ -21,7 +21,7 @@ const TAGS_LABEL: &str = "tr.amqp.tags";
 
 impl Request<'_> {
     pub(super) async fn virtual_hosts(&self) -> Result<Answer, Problem> {
-        let mut listing = Listing::new(self).await?;
+        let mut listing = Listing::new(self).await?.ordered_by(&["name"]);
         for namespace in self.namespaces().await? {
             let described = unless_deleted(self.describe_host(&namespace).await.map(Some))?;
             if let Some(described) = described {
@@ -30,7 +30,7 @@ impl Request<'_> {
                     .await?;
             }
         }
-        Ok(listing.finish())
+        listing.finish(self).await
     }
 
     pub(super) async fn virtual_host(&self, name: &str) -> Result<Answer, Problem> {

@@ -93,6 +93,18 @@ impl Endpoint {
         }
     }
 
+    /// All that a client gets for which the node has no room. SASL succeeds unchecked, since only a close can carry the reason,
+    /// and clients report any other outcome as a wrong login.
+    pub(crate) fn turn_away(why: &str) -> Vec<u8> {
+        let (mut endpoint, mut out) = (Self::new(0), BytesMut::new());
+        offer_mechanisms(&mut out);
+        endpoint.authenticated(None, &mut out);
+        out.put_slice(AMQP_HEADER);
+        endpoint.phase = Phase::BeforeOpen;
+        endpoint.close(Some(&Error::new("amqp:connection:forced", why)), &mut out);
+        out.into()
+    }
+
     pub(crate) fn extent(&self, input: &[u8]) -> Frame {
         let size = match self.phase {
             Phase::Authenticating | Phase::Opening | Phase::Closing | Phase::Closed => None,
@@ -209,13 +221,7 @@ impl Endpoint {
 
     fn read_header(&mut self, header: &[u8], out: &mut BytesMut) -> Result<(), Error> {
         if header == SASL_HEADER && self.phase == Phase::FirstHeader {
-            out.put_slice(SASL_HEADER);
-            put_frame(
-                (SASL_FRAME, 0),
-                code::SASL_MECHANISMS,
-                &[symbols(MECHANISMS)],
-                out,
-            );
+            offer_mechanisms(out);
             self.phase = Phase::Sasl;
             return Ok(());
         }
@@ -267,6 +273,16 @@ impl Endpoint {
         fields[9] = properties.into();
         put_frame((0, 0), code::OPEN, &fields, out);
     }
+}
+
+fn offer_mechanisms(out: &mut BytesMut) {
+    out.put_slice(SASL_HEADER);
+    put_frame(
+        (SASL_FRAME, 0),
+        code::SASL_MECHANISMS,
+        &[symbols(MECHANISMS)],
+        out,
+    );
 }
 
 /// The user and the password. A certificate needs neither.

@@ -893,12 +893,15 @@ pub struct Shard {
     /// Its name.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// Its members, by id.
+    /// Its members, by id. After a restore of `main` it has none, until it is attached again.
     #[prost(message, repeated, tag = "2")]
     pub nodes: ::prost::alloc::vec::Vec<ShardNode>,
-    /// Its namespaces, by name.
+    /// Its namespaces in which the caller has any right, by name.
     #[prost(string, repeated, tag = "3")]
     pub namespaces: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The node that answers belongs to it.
+    #[prost(bool, tag = "4")]
+    pub is_own: bool,
 }
 /// A member of a shard.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -916,7 +919,7 @@ pub struct ShardNode {
 /// Asks to add a shard.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CreateShardRequest {
-    /// 1..255 bytes.
+    /// 1..63 lowercase letters, digits, `-` or `_`.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     /// The address for other nodes of any of its members, as `host:port`.
@@ -929,6 +932,9 @@ pub struct CreateShardResponse {
     /// It was that before.
     #[prost(bool, tag = "1")]
     pub already_existed: bool,
+    /// It is attached again, after a restore.
+    #[prost(bool, tag = "2")]
+    pub attached_again: bool,
 }
 /// Asks to remove a shard.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -936,6 +942,9 @@ pub struct RemoveShardRequest {
     /// Its name.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
+    /// Gives up its namespaces with all their messages. The shard must not answer.
+    #[prost(bool, tag = "2")]
+    pub lost: bool,
 }
 /// The shard is removed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1599,10 +1608,13 @@ pub mod cluster_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
-        /// A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+        /// After a restore of that shard or of `main`, it attaches the group again. A call that was interrupted can be repeated.
         ///
-        /// Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
-        /// until all nodes run release 0.5.0.
+        /// The other calls of this service concern the shard of the node that answers. With the metadata `ticketrail-shard: NAME`, they go to a
+        /// node of that shard. With several shards, Backup, EnableArchive and DisableArchive need it; SetTlsPolicy is for all shards.
+        ///
+        /// Errors: SHARD_NOT_READY if those nodes are not such a group, or the one that they replace still answers; NO_LEADER if they do not
+        /// answer; NOT_YET until all nodes run release 0.5.0.
         pub async fn create_shard(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateShardRequest>,
@@ -1627,9 +1639,9 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "CreateShard"));
             self.inner.unary(req, path, codec).await
         }
-        /// Removes a shard that owns no namespace. Its nodes then stop.
+        /// Removes a shard that owns no namespace, or one that is lost. Its nodes then stop.
         ///
-        /// Errors: INVALID_FIELD.
+        /// Errors: SHARD_NOT_FOUND; SHARD_NOT_READY.
         pub async fn remove_shard(
             &mut self,
             request: impl tonic::IntoRequest<super::RemoveShardRequest>,
@@ -1654,7 +1666,7 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "RemoveShard"));
             self.inner.unary(req, path, codec).await
         }
-        /// Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+        /// Lists the shards as this node knows them, with their nodes and namespaces. A cluster begins with one, `main`.
         pub async fn list_shards(
             &mut self,
             request: impl tonic::IntoRequest<super::ListShardsRequest>,
@@ -1681,7 +1693,7 @@ pub mod cluster_service_client {
         }
         /// Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
         ///
-        /// Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+        /// Errors: SHARD_NOT_FOUND; SHARD_NOT_READY if another shard has the namespace.
         pub async fn place_namespace(
             &mut self,
             request: impl tonic::IntoRequest<super::PlaceNamespaceRequest>,
@@ -1888,10 +1900,13 @@ pub mod cluster_service_server {
             tonic::Status,
         >;
         /// Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
-        /// A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+        /// After a restore of that shard or of `main`, it attaches the group again. A call that was interrupted can be repeated.
         ///
-        /// Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
-        /// until all nodes run release 0.5.0.
+        /// The other calls of this service concern the shard of the node that answers. With the metadata `ticketrail-shard: NAME`, they go to a
+        /// node of that shard. With several shards, Backup, EnableArchive and DisableArchive need it; SetTlsPolicy is for all shards.
+        ///
+        /// Errors: SHARD_NOT_READY if those nodes are not such a group, or the one that they replace still answers; NO_LEADER if they do not
+        /// answer; NOT_YET until all nodes run release 0.5.0.
         async fn create_shard(
             &self,
             request: tonic::Request<super::CreateShardRequest>,
@@ -1899,9 +1914,9 @@ pub mod cluster_service_server {
             tonic::Response<super::CreateShardResponse>,
             tonic::Status,
         >;
-        /// Removes a shard that owns no namespace. Its nodes then stop.
+        /// Removes a shard that owns no namespace, or one that is lost. Its nodes then stop.
         ///
-        /// Errors: INVALID_FIELD.
+        /// Errors: SHARD_NOT_FOUND; SHARD_NOT_READY.
         async fn remove_shard(
             &self,
             request: tonic::Request<super::RemoveShardRequest>,
@@ -1909,7 +1924,7 @@ pub mod cluster_service_server {
             tonic::Response<super::RemoveShardResponse>,
             tonic::Status,
         >;
-        /// Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+        /// Lists the shards as this node knows them, with their nodes and namespaces. A cluster begins with one, `main`.
         async fn list_shards(
             &self,
             request: tonic::Request<super::ListShardsRequest>,
@@ -1919,7 +1934,7 @@ pub mod cluster_service_server {
         >;
         /// Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
         ///
-        /// Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+        /// Errors: SHARD_NOT_FOUND; SHARD_NOT_READY if another shard has the namespace.
         async fn place_namespace(
             &self,
             request: tonic::Request<super::PlaceNamespaceRequest>,
@@ -4541,7 +4556,7 @@ pub mod consumer_service_client {
         }
         /// Settles deliveries by their receipts. Each item has its own outcome: the batch is not atomic. Safe to repeat.
         ///
-        /// After these errors, nothing of the batch was done:
+        /// After these errors, nothing of the batch was done, except for items in another shard than that of the refused one:
         ///
         /// * INVALID_ARGUMENT INVALID_FIELD with the field `items[i].receipt`: it is not a receipt, it is from before a restore, or it
         ///  belongs to another queue or namespace than the request names.
@@ -4693,7 +4708,7 @@ pub mod consumer_service_server {
         ) -> std::result::Result<tonic::Response<super::ReceiveResponse>, tonic::Status>;
         /// Settles deliveries by their receipts. Each item has its own outcome: the batch is not atomic. Safe to repeat.
         ///
-        /// After these errors, nothing of the batch was done:
+        /// After these errors, nothing of the batch was done, except for items in another shard than that of the refused one:
         ///
         /// * INVALID_ARGUMENT INVALID_FIELD with the field `items[i].receipt`: it is not a receipt, it is from before a restore, or it
         ///  belongs to another queue or namespace than the request names.
@@ -16668,7 +16683,7 @@ pub struct PartitionPosition {
     /// The offset that the partition's next record gets.
     #[prost(uint64, tag = "4")]
     pub end_offset: u64,
-    /// The number of retained offsets from `offset` on, including gaps; 0 before the first commit.
+    /// The number of messages from `offset` on, up to the first of an open transaction; 0 before the first commit.
     #[prost(uint64, tag = "5")]
     pub lag: u64,
 }

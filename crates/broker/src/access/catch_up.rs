@@ -109,7 +109,7 @@ impl Access {
             Ok(())
         };
         let caught_up = timeout_at(deadline, shared).await;
-        caught_up.unwrap_or_else(|_| Err(not_proposed()))
+        caught_up.unwrap_or_else(|_| Err(self.log.not_caught_up()))
     }
 
     /// Catches up before a refusal. Clients treat a refusal as final, so a node that cannot catch up reports that it has no leader.

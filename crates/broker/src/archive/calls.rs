@@ -3,11 +3,12 @@
 use futures::future::BoxFuture;
 use ticketrail_core::archive::{ArchiveId, ArchiveMode, ArchiveSettings};
 use ticketrail_core::command::{ArchiveStep, ChangeArchive};
+use ticketrail_core::shard::ShardId;
 use ticketrail_core::version::ARCHIVE;
-use ticketrail_core::{Command, NodeId};
+use ticketrail_core::{Command, NodeId, State};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
-use ticketrail_raft::{ArchiveError, Objects};
+use ticketrail_raft::{ArchiveError, ArchiveOwner, Objects};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Archive, check_owner};
@@ -69,7 +70,6 @@ impl AuthorizedBroker {
         if self.log().hub.state_version() < ARCHIVE {
             return Err(Problem::not_yet("an archive"));
         }
-        self.broker().check_one_shard("an archive")?;
         let (archive, url) = (self.broker().archive(), request.url.trim_end_matches('/'));
         let Some(row) = archive.row() else {
             if url.is_empty() {
@@ -176,8 +176,17 @@ async fn prepare(
             archive.log.node()
         )))
     };
-    for (other, cluster_id) in objects.archives().await.map_err(here)? {
-        if cluster_id != archive.cluster_id
+    let owner = archive.owner();
+    let folders = objects.archives().await.map_err(here)?;
+    let main = |state: &State| Some(state.catalog()?.shard(ShardId::MAIN)?.cluster_id);
+    let main = archive.log.replica.with_state(main);
+    // `main` claims the URL for all shards, also for one whose earlier group has left its folder there.
+    let is_beside_main =
+        owner.shard.is_some() && folders.iter().any(|(_, it)| Some(it.cluster_id) == main);
+    for (other, ArchiveOwner { cluster_id, shard }) in folders {
+        if cluster_id != owner.cluster_id
+            && shard.is_none()
+            && !is_beside_main
             && !objects.points(other).await.map_err(here)?.is_empty()
         {
             let message = format!(
@@ -189,15 +198,9 @@ async fn prepare(
         }
     }
     // The leader will have to delete, too.
-    objects
-        .put_owner(id, archive.cluster_id)
-        .await
-        .map_err(here)?;
+    objects.put_owner(id, &owner).await.map_err(here)?;
     objects.delete_owner(id).await.map_err(here)?;
-    objects
-        .put_owner(id, archive.cluster_id)
-        .await
-        .map_err(here)?;
+    objects.put_owner(id, &owner).await.map_err(here)?;
     let unable = ask_members(url.to_owned(), id.0).await;
     let lines = Vec::from_iter(
         unable

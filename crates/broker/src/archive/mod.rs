@@ -18,8 +18,9 @@ use std::time::Duration;
 
 use ticketrail_core::archive::{ArchiveId, ArchiveMode, ArchiveRow};
 use ticketrail_core::command::{ArchiveStep, ChangeArchive};
+use ticketrail_core::shard::ShardId;
 use ticketrail_core::{Command, NodeId};
-use ticketrail_raft::{ArchiveError, Objects};
+use ticketrail_raft::{ArchiveError, ArchiveOwner, Objects};
 use tokio::time::{Instant, sleep};
 
 pub(crate) use self::follow::follow;
@@ -47,6 +48,15 @@ pub(crate) struct Archive {
 }
 
 impl Archive {
+    fn owner(&self) -> ArchiveOwner {
+        let shard = self.log.replica.with_state(|state| {
+            let own = state.catalog()?.shard(state.own_shard())?;
+            (own.id != ShardId::MAIN).then(|| own.name.clone())
+        });
+        let cluster_id = self.cluster_id;
+        ArchiveOwner { cluster_id, shard }
+    }
+
     fn row(&self) -> Option<ArchiveRow> {
         self.log
             .replica
@@ -157,7 +167,7 @@ async fn check_owner(
     id: ArchiveId,
     cluster_id: u128,
 ) -> Result<(), ArchiveError> {
-    let why = match objects.owner(id).await {
+    let why = match objects.owner(id).await.map(|it| it.cluster_id) {
         Ok(owner) if owner == cluster_id => return Ok(()),
         Ok(owner) => format!("the folder `{:016x}` belongs to cluster {owner:032x}", id.0),
         Err(ArchiveError::Missing(name)) => format!(

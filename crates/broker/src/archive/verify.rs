@@ -132,7 +132,7 @@ impl Archive {
                 )?
                 .err();
                 if let Some(fault) = fault.as_mut().filter(|_| repair) {
-                    objects.put_owner(row.id, self.cluster_id).await?;
+                    objects.put_owner(row.id, &self.owner()).await?;
                     fault.is_repaired = true;
                 }
                 Ok(Checked {

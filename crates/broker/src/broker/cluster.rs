@@ -140,7 +140,11 @@ impl Broker {
             TlsPolicy::Require => "require TLS for clients and nodes",
         };
         let act = caller.act_in_cluster("SetTlsPolicy", "", detail.to_owned());
-        let cluster = &self.parts.cluster;
-        cluster.set_tls_policy(&act, policy, deadline).await
+        let (cluster, shards) = (&self.parts.cluster, &self.parts.access.shards);
+        let others = shards.others();
+        shards.check_tls_policy(&others, policy, deadline).await?;
+        let has_changed = cluster.set_tls_policy(&act, policy, deadline).await?;
+        shards.share_tls_policy(&others, policy, deadline).await?;
+        Ok(has_changed)
     }
 }

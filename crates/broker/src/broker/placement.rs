@@ -3,13 +3,14 @@
 use std::sync::atomic::Ordering;
 
 use ticketrail_core::State;
-use ticketrail_core::shard::{Shard, ShardId};
-use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_core::shard::{MAIN, Shard, ShardId};
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::peer::{AskShardRequest, AskShardResponse};
 use tokio::time::Instant;
 
 use super::Broker;
 use crate::input::namespace::namespace_or_default;
+use crate::shards::no_shard;
 
 /// What decides the shard of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub enum Subject<'a> {
     Namespace(&'a str),
     /// A shard, as that of a receipt's queue.
     Shard(ShardId),
+    /// The shard that the call names.
+    Named(&'a str),
 }
 
 impl Broker {
@@ -32,18 +35,26 @@ impl Broker {
     /// `is_expected_here` and the subject seems to be elsewhere.
     ///
     /// # Errors
-    /// It must catch up, and cannot in time.
+    /// It must catch up, and cannot in time; it names a shard that does not exist.
     pub async fn locate(
         &self,
         subject: Subject<'_>,
         is_expected_here: bool,
         deadline: Instant,
     ) -> Result<Option<ShardId>, Problem> {
+        let shards = &self.access().shards;
+        // A cluster with one shard has no catalog that could know this name.
+        if subject == Subject::Named(MAIN) && !shards.follows_main() {
+            return Ok(None);
+        }
         let look = |state: &State| (state.own_shard(), owner(state, subject));
         let (mut own, mut found) = self.replica().with_state(look);
         if found.is_none_or(|found| is_expected_here && found != own) {
             self.access().catch_up(deadline).await?;
             (own, found) = self.replica().with_state(look);
+        }
+        if let (None, Subject::Named(name)) = (found, subject) {
+            return Err(no_shard(name));
         }
         Ok(Some(found.unwrap_or(ShardId::MAIN)).filter(|it| *it != own))
     }
@@ -54,6 +65,12 @@ impl Broker {
         let subject = Subject::Namespace(namespace);
         let look = |state: &State| owner(state, subject).filter(|it| *it != state.own_shard());
         self.replica().with_state(look)
+    }
+
+    /// The shard of this node.
+    #[must_use]
+    pub fn own_shard(&self) -> ShardId {
+        self.replica().with_state(State::own_shard)
     }
 
     /// A shard, as this node knows it.
@@ -72,25 +89,17 @@ impl Broker {
     ) -> Result<AskShardResponse, Problem> {
         self.access().shards.answer(request).await
     }
-
-    /// Refuses what would cover only one of several shards.
-    ///
-    /// # Errors
-    /// `NOT_YET` in a cluster with shards.
-    pub fn check_one_shard(&self, what: &str) -> Result<(), Problem> {
-        match self.has_shards() || self.access().shards.follows_main() {
-            true => Err(Problem::new(
-                Reason::NotYet,
-                format!("a cluster with several shards cannot have {what} yet"),
-            )),
-            false => Ok(()),
-        }
-    }
 }
 
 fn owner(state: &State, subject: Subject<'_>) -> Option<ShardId> {
     match subject {
-        Subject::Namespace(name) => Some(state.placement(namespace_or_default(name))?.shard),
+        Subject::Namespace(name) => {
+            let name = namespace_or_default(name);
+            let shard = state.placement(name)?.shard;
+            // A name that this shard has deleted may have a new owner already.
+            (shard != state.own_shard() || state.has_namespace(name)).then_some(shard)
+        }
         Subject::Shard(id) => state.catalog()?.shard(id).map(|it| it.id),
+        Subject::Named(name) => state.catalog()?.named(name).map(|it| it.id),
     }
 }

@@ -26,7 +26,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_core::{Command, NodeId, WallTime};
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, StoredCommand};
 use ticketrail_raft::{Leadership, Replica, Watcher};
 use tokio::time::Instant;
@@ -35,7 +35,7 @@ use self::lane::{Intake, Lane, LaneSenders, PerLane, lanes};
 use self::peers::Peers;
 use self::proposer::{Proposal, Proposer};
 use self::route::{Forward, Link, LinkError, Outgoing, Route, Urgency};
-use self::submit::not_proposed;
+use self::submit::{RETRY_AFTER, not_proposed};
 use self::suggestions::Suggestions;
 use crate::hub::Hub;
 use crate::overload::{AdmissionConfig, Budget};
@@ -177,9 +177,18 @@ impl Log {
                     tracing::debug!(%error, "read index not had yet");
                     self.before_again(deadline).await?;
                 }
-                Err(_) => return Err(not_proposed()),
+                Err(_) => return Err(self.not_caught_up()),
             }
         }
+    }
+
+    /// The error for a call that has waited in vain for this node to catch up. Clients treat it like a missing leader.
+    pub(crate) fn not_caught_up(&self) -> Problem {
+        if self.replica.status().fetching.is_none() {
+            return not_proposed();
+        }
+        let message = "nothing was done, try another node; this one is fetching a snapshot";
+        Problem::new(Reason::NoLeader, message).retry_after(RETRY_AFTER)
     }
 
     /// Takes commands that another node forwarded, to be proposed in `term` or never.

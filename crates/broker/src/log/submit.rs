@@ -132,7 +132,7 @@ impl Log {
         let until = deadline.min(Instant::now() + AGAIN_AFTER);
         let _ = tokio::time::timeout_at(until, leadership.changed()).await;
         if Instant::now() >= deadline {
-            return Err(not_proposed());
+            return Err(self.not_caught_up());
         }
         Ok(())
     }

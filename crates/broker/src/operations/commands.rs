@@ -75,15 +75,16 @@ impl AuthorizedBroker {
     ) -> Result<Vec<StoredCommand>, Problem> {
         operation.check_names()?;
         let creates = operation.creates(namespace);
+        // It is asked again after the check of the rights, in which this node may catch up with a new one.
         let may_create =
-            creates.is_some_and(|(right, resource)| self.caller().may(right, resource));
+            || creates.is_some_and(|(right, resource)| self.caller().may(right, resource));
         let mut commands: Vec<StoredCommand> = match &operation.action {
             // Who may not create something can still learn that it exists, as programs do at each start.
-            Action::Push { messages, .. } if messages.is_empty() && !may_create => Vec::new(),
+            Action::Push { messages, .. } if messages.is_empty() && !may_create() => Vec::new(),
             Action::Group {
                 action: GroupAction::Create(_),
                 ..
-            } if !may_create => Vec::new(),
+            } if !may_create() => Vec::new(),
             Action::Push {
                 end,
                 messages,
@@ -129,11 +130,11 @@ impl AuthorizedBroker {
         }
         // This comes after the check, which would record a use of `configure` for each push.
         match &mut commands[0].command {
-            Command::Push(push) if may_create => {
+            Command::Push(push) if may_create() => {
                 let label = push.end.is_none().then_some(PUSHED_LABEL);
                 push.create = Some(Labels::from_iter(label));
             }
-            Command::Pop(Pop { to: Some(to), .. }) => to.create = may_create,
+            Command::Pop(Pop { to: Some(to), .. }) => to.create = may_create(),
             _ => {}
         }
         Ok(commands)

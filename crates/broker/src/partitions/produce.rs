@@ -26,6 +26,10 @@ use crate::usage::spans::sampled_parents;
 
 /// How many records without a key one refusal names: as many as librdkafka puts in a batch.
 const NAMED_RECORDS_MAX: usize = 10_000;
+/// The clocks count as stepped back while the cluster's time is more than this ahead of them.
+const STEP_BACK_MS: u64 = 1_000;
+/// How far ahead the time in a producer's id may then be. [`BatchSequence::began_at`] accepts that.
+const ID_AHEAD_MS_MAX: u64 = 10_000;
 
 /// What a stream demands of its batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,9 +134,16 @@ impl AuthorizedBroker {
     pub fn new_producer_id(&self) -> i64 {
         const COUNTS: u64 = 1 << 11;
         const NODES: u64 = (1 << BatchSequence::SERIAL_BITS) / COUNTS;
-        let count = self.broker().count_producer_id() % COUNTS;
-        let serial = self.log().node().0 % NODES * COUNTS + count;
-        (self.log().wall_now().0 << BatchSequence::SERIAL_BITS | serial).cast_signed() & i64::MAX
+        let now = self.log().wall_now().0;
+        let rest = if now.saturating_sub(self.log().wall_median_ms()) > STEP_BACK_MS {
+            // The time stands still until the next entry. If the count wrapped or began anew before that, a new producer's first
+            // batch could be confirmed as a duplicate.
+            self.broker().random() as u64 % (ID_AHEAD_MS_MAX << BatchSequence::SERIAL_BITS)
+        } else {
+            self.log().node().0 % NODES * COUNTS + self.broker().count_producer_id() % COUNTS
+        };
+        let id = (now << BatchSequence::SERIAL_BITS).wrapping_add(rest);
+        id.cast_signed() & i64::MAX
     }
 }
 

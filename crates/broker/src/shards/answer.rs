@@ -1,9 +1,10 @@
 //! Answers the nodes of other shards, which are trusted like this shard's own.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ticketrail_core::command::ChangeCatalog;
-use ticketrail_core::shard::{CatalogRow, Shard, ShardId};
+use ticketrail_core::shard::{Shard, ShardId};
 use ticketrail_core::{Row, State};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::peer::ask_shard_request::Question;
@@ -11,10 +12,11 @@ use ticketrail_proto::peer::{AskShardRequest, AskShardResponse, ReadCatalog};
 use ticketrail_proto::stored::encode_row;
 use tokio::time::Instant;
 
-use super::differences::Rows;
+use super::differences::{Rows, take};
 use super::{Shards, change, decode};
 use crate::log::route::Urgency;
 use crate::log::submit::not_proposed;
+use crate::runtime::lock;
 
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
@@ -30,19 +32,31 @@ impl Shards {
             .replica
             .with_state(identity)
             .ok_or_else(not_proposed)?;
+        let asker = ShardId(request.from_shard);
         match request.question {
-            Some(Question::Describe(name)) => self.describe(name, deadline).await,
-            _ if request.cluster_id[..] != own.to_be_bytes() => Err(Problem::wrong_cluster(
-                format!("this is group {own:032x}, it is for another"),
-            )),
-            _ if request.hash_seed != seed => Err(Problem::wrong_cluster(
-                "it is for an earlier group with this id; have its nodes lost their disks?",
-            )),
-            Some(Question::CatchUp(_)) => {
-                self.log.read_barrier(deadline).await?;
-                self.copy_catalog(deadline).await?;
-                Ok(AskShardResponse::default())
+            Some(Question::Describe(name)) => return self.describe(name, deadline).await,
+            _ if request.cluster_id[..] != own.to_be_bytes() => {
+                let why = format!("this is group {own:032x}, it is for another");
+                return Err(Problem::wrong_cluster(why));
             }
+            _ if request.hash_seed != seed => {
+                let why =
+                    "it is for an earlier group with this id; have its nodes lost their disks?";
+                return Err(Problem::wrong_cluster(why));
+            }
+            _ => self.log.read_barrier(deadline).await?,
+        };
+        let is_main = !self.follows_main();
+        let is_gone = |state: &State| {
+            let known = state.catalog().and_then(|it| it.shard(asker));
+            is_main && known.is_none_or(|it| it.hash_seed != request.from_seed)
+        };
+        let mut answer = AskShardResponse::default();
+        match request.question {
+            _ if asker != ShardId::MAIN && self.log.replica.with_state(is_gone) => {
+                answer.is_removed = true;
+            }
+            Some(Question::CatchUp(_)) => self.copy_catalog(deadline).await?,
             Some(Question::Propose(command)) => {
                 let stored = decode(command)?;
                 let (act, command) = (stored.act.as_deref(), &stored.command);
@@ -50,11 +64,15 @@ impl Shards {
                     .log
                     .submit_with(act, command, &[], Urgency::Now, deadline))
                 .await?;
-                Ok(AskShardResponse::default())
             }
-            Some(Question::ReadCatalog(read)) => self.tell_catalog(read, deadline).await,
-            None => Err(Problem::not_yet("this question of another shard")),
+            Some(Question::ReadCatalog(read)) => {
+                answer = self.tell_catalog(asker, read, deadline).await?;
+            }
+            // The gateway checks TLS, once this has shown that the question is for this group.
+            Some(Question::IsAlive(_) | Question::CheckTls(_) | Question::Describe(_)) => {}
+            None => return Err(Problem::not_yet("this question of another shard")),
         }
+        Ok(answer)
     }
 
     async fn describe(&self, name: String, deadline: Instant) -> Result<AskShardResponse, Problem> {
@@ -64,55 +82,57 @@ impl Shards {
             let message = format!(
                 "the nodes of a new shard must begin with empty data directories and `--shard {name}`, but that node has {has}"
             );
-            return Err(Problem::new(Reason::InvalidField, message));
+            return Err(Problem::new(Reason::ShardNotReady, message));
         }
         self.log.read_barrier(deadline).await?;
         let own = Shard { name, ..self.own() };
         if own.nodes.is_empty() {
             return Err(not_proposed());
         }
-        let copies = self.log.replica.with_state(|state| match own.id {
-            ShardId::MAIN => state.is_unused().then_some(0),
-            _ => state.catalog().map(|it| it.copies),
+        let described = self.log.replica.with_state(|state| {
+            let known = state.catalog().cloned().unwrap_or_default();
+            let may_join = known.own != ShardId::MAIN || state.is_unused();
+            may_join.then(|| (known, state.namespaces().map(str::to_owned).collect()))
         });
-        let copies = copies.ok_or_else(|| {
+        let (mut row, namespaces) = described.ok_or_else(|| {
             let message = "those nodes have served clients as a cluster of their own; a new shard begins with empty data directories";
-            Problem::new(Reason::InvalidField, message)
+            Problem::new(Reason::ShardNotReady, message)
         })?;
-        let row = CatalogRow {
-            own: own.id,
-            copies,
-            shards: vec![own],
-            ..CatalogRow::default()
-        };
+        row.shards.truncate(1);
+        row.shards.push(own);
         Ok(AskShardResponse {
             description: encode_row(&Row::Catalog(row.into())).into(),
+            namespaces,
             ..AskShardResponse::default()
         })
     }
 
+    /// The catalog at this revision or a later one. It is hashed once for all the nodes that ask after a change.
+    fn rows_since(&self, revision: u64) -> Arc<Rows> {
+        let mut kept = lock(&self.hashed);
+        kept.take_if(|it| it.revision() < revision);
+        let hash = || Arc::new(Rows::of(self.log.replica.with_state(take)));
+        Arc::clone(kept.get_or_insert_with(hash))
+    }
+
     async fn tell_catalog(
         &self,
+        asker: ShardId,
         read: ReadCatalog,
         deadline: Instant,
     ) -> Result<AskShardResponse, Problem> {
         if let Some(news) = self.new_members() {
             self.log.submit(&change(news), deadline).await?;
         }
-        self.log.read_barrier(deadline).await?;
-        let (replica, asker) = (&self.log.replica, ShardId(read.shard));
-        let revision = replica.with_state(|state| {
-            let catalog = state.catalog()?;
-            catalog.shard(asker).map(|_| catalog.revision)
-        });
+        let replica = &self.log.replica;
+        let revision = replica.with_state(|state| state.catalog().map_or(0, |it| it.revision));
         let copy = read.known.map(|known| {
-            let copy = replica.with_state(Rows::of).copy_for(asker, known);
+            let copy = self.rows_since(revision).copy_for(asker, known);
             self.encode(None, change(ChangeCatalog::Copy(copy)))
         });
         Ok(AskShardResponse {
-            revision: revision.unwrap_or_default(),
+            revision,
             copy: copy.unwrap_or_default(),
-            is_removed: revision.is_none(),
             ..AskShardResponse::default()
         })
     }

@@ -8,7 +8,7 @@ use ticketrail_proto::peer::ask_shard_request::Question;
 use ticketrail_proto::peer::{AskShardResponse, KnownCatalog, ReadCatalog};
 use tokio::time::Instant;
 
-use super::differences::Rows;
+use super::differences::{Rows, take};
 use super::{Shards, change, decode};
 use crate::log::submit::RETRY_AFTER;
 
@@ -25,7 +25,7 @@ impl Shards {
         }
         let wanted = self.read_catalog(&main, None, deadline).await?.revision;
         while replica.with_state(|state| state.catalog().is_none_or(|it| it.revision < wanted)) {
-            let known = replica.with_state(Rows::of).into_known();
+            let known = Rows::of(replica.with_state(take)).into_known();
             let answer = self.read_catalog(&main, Some(known), deadline).await?;
             self.log
                 .submit(&decode(answer.copy)?.command, deadline)
@@ -40,7 +40,7 @@ impl Shards {
         self.known(ShardId::MAIN).filter(|_| is_taken).ok_or_else(|| {
             let name = self.name.as_deref().unwrap_or_default();
             let message = format!(
-                "this node is for shard `{name}`, which no cluster has yet: run `ticketrail shard create` at the cluster"
+                "this node is for shard `{name}`, which no cluster has yet: run `ticketrail shard create` at the cluster, or if its data was lost, restore it first"
             );
             Problem::new(Reason::NoLeader, message).retry_after(RETRY_AFTER)
         })
@@ -52,15 +52,8 @@ impl Shards {
         known: Option<KnownCatalog>,
         deadline: Instant,
     ) -> Result<AskShardResponse, Problem> {
-        let shard = self.log.replica.with_state(State::own_shard).0;
-        let question = Question::ReadCatalog(ReadCatalog { shard, known });
-        let answer = self.ask(main, question, deadline).await?;
-        if answer.is_removed {
-            let why = "this node's shard was removed from the cluster; to use the machine again, empty its data directory";
-            self.log.replica.fail(why);
-            return Err(Problem::new(Reason::ShuttingDown, why));
-        }
-        Ok(answer)
+        let question = Question::ReadCatalog(ReadCatalog { known });
+        self.ask(main, question, deadline).await
     }
 }
 

@@ -14,30 +14,56 @@ use xxhash_rust::xxh3::xxh3_64;
 /// One command has no further row once it has this much.
 const COPY_BYTES: usize = 256 << 10;
 
-/// The catalog of one state. It is taken under the state's lock, and hashed without it.
-pub(super) struct Rows {
+/// The catalog of one state, with the hash of each row.
+pub(crate) struct Rows {
     head: CatalogRow,
-    rows: Vec<(RowKey, Row)>,
+    rows: Vec<Hashed>,
+}
+
+struct Hashed {
+    key: RowKey,
+    row: Row,
+    key_bytes: Bytes,
+    hash: u64,
+    size: usize,
+}
+
+/// What is taken under the state's lock, to be hashed without it.
+pub(super) type Taken = (CatalogRow, Vec<(RowKey, Row)>);
+
+pub(super) fn take(state: &State) -> Taken {
+    let users = state.users("");
+    let users = users.map(|it| (RowKey::User(it.id), Row::User(copy_of(it, state))));
+    let placements = state.placements();
+    let placements =
+        placements.map(|(name, it)| (RowKey::Placement(name.to_owned()), Row::Placement(it)));
+    let head = state.catalog().cloned().unwrap_or_default();
+    (head, users.chain(placements).collect())
 }
 
 impl Rows {
-    pub(super) fn of(state: &State) -> Self {
-        let users = state.users("");
-        let users = users.map(|it| (RowKey::User(it.id), Row::User(copy_of(it, state))));
-        let placements = state.placements();
-        let placements =
-            placements.map(|(name, it)| (RowKey::Placement(name.to_owned()), Row::Placement(it)));
-        Self {
-            head: state.catalog().cloned().unwrap_or_default(),
-            rows: users.chain(placements).collect(),
-        }
+    pub(super) fn of((head, rows): Taken) -> Self {
+        let hashed = |(key, row)| {
+            let (key_bytes, encoded) = (Bytes::from(encode_row_key(&key)), encode_row(&row));
+            Hashed {
+                hash: xxh3_64(&encoded),
+                size: key_bytes.len() + encoded.len(),
+                key,
+                row,
+                key_bytes,
+            }
+        };
+        let rows = rows.into_iter().map(hashed).collect();
+        Self { head, rows }
+    }
+
+    pub(super) fn revision(&self) -> u64 {
+        self.head.revision
     }
 
     pub(super) fn into_known(self) -> KnownCatalog {
-        let hashed = |(key, row): &(RowKey, Row)| {
-            (Bytes::from(encode_row_key(key)), xxh3_64(&encode_row(row)))
-        };
-        let (keys, hashes) = self.rows.iter().map(hashed).unzip();
+        let hashed = self.rows.into_iter().map(|it| (it.key_bytes, it.hash));
+        let (keys, hashes) = hashed.unzip();
         KnownCatalog {
             copies: self.head.copies,
             keys,
@@ -46,20 +72,18 @@ impl Rows {
     }
 
     /// The next command for a shard that has `known`.
-    pub(super) fn copy_for(self, own: ShardId, known: KnownCatalog) -> CopyCatalog {
+    pub(super) fn copy_for(&self, own: ShardId, known: KnownCatalog) -> CopyCatalog {
         let mut unseen = BTreeMap::from_iter(known.keys.into_iter().zip(known.hashes));
         let mut copy = CopyCatalog {
             copies: known.copies,
             own,
-            shards: self.head.shards,
+            shards: self.head.shards.clone(),
             ..CopyCatalog::default()
         };
         let mut changed = Vec::new();
-        for (key, row) in self.rows {
-            let encoded = encode_row(&row);
-            let key_bytes = encode_row_key(&key);
-            if unseen.remove(&key_bytes[..]) != Some(xxh3_64(&encoded)) {
-                changed.push((key, Some(row), key_bytes.len() + encoded.len()));
+        for it in &self.rows {
+            if unseen.remove(&it.key_bytes) != Some(it.hash) {
+                changed.push((it.key.clone(), Some(it.row.clone()), it.size));
             }
         }
         // Removals come first, since they take permissions away.
@@ -138,7 +162,8 @@ mod tests {
     fn copy_all(main: &State, shard: &mut State) -> usize {
         let mut count = 0;
         while shard.catalog().map(|it| it.revision) != main.catalog().map(|it| it.revision) {
-            let copy = Rows::of(main).copy_for(ShardId(1), Rows::of(shard).into_known());
+            let copy =
+                Rows::of(take(main)).copy_for(ShardId(1), Rows::of(take(shard)).into_known());
             apply(shard, change(ChangeCatalog::Copy(copy)));
             count += 1;
         }

@@ -6,9 +6,10 @@
 mod answer;
 mod copy;
 mod differences;
+mod tls_policy;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,10 +25,13 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::log::Log;
 use crate::log::route::Link;
 use crate::log::submit::RETRY_AFTER;
+use crate::runtime::half_way;
 
 /// How long the first node that is asked may take. Each further one gets that much more.
 const FIRST_ATTEMPT: Duration = Duration::from_millis(300);
 const AGAIN_AFTER: Duration = Duration::from_millis(20);
+/// Longer than an election.
+const ALIVE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub(crate) struct Shards {
     pub(crate) log: Arc<Log>,
@@ -38,6 +42,8 @@ pub(crate) struct Shards {
     pub(crate) are_many: Arc<AtomicBool>,
     /// Which member is asked first. It moves on when that one fails.
     pub(crate) place: AtomicUsize,
+    /// On `main`: the catalog that was last compared with a copy.
+    pub(crate) hashed: Mutex<Option<Arc<differences::Rows>>>,
 }
 
 impl Shards {
@@ -106,22 +112,30 @@ impl Shards {
         question: Question,
         deadline: Instant,
     ) -> Result<AskShardResponse, Problem> {
+        if shard.nodes.is_empty() {
+            return Err(not_attached(shard));
+        }
+        let own = |state: &State| (state.own_shard().0, state.hash_seed());
+        let (from_shard, from_seed) = self.log.replica.with_state(own);
         let mut why = String::new();
         for attempt in 1.. {
             let place = self.place.load(Ordering::Relaxed);
-            let node = shard.nodes.get(place % shard.nodes.len().max(1));
-            let Some(node) = node.filter(|_| Instant::now() < deadline) else {
+            let node = &shard.nodes[place % shard.nodes.len()];
+            if Instant::now() >= deadline {
                 break;
-            };
+            }
             let until = deadline.min(Instant::now() + FIRST_ATTEMPT * attempt);
             let request = AskShardRequest {
                 cluster_id: Bytes::copy_from_slice(&shard.cluster_id.to_be_bytes()),
                 timeout_ms: (until - Instant::now()).as_millis() as u64,
                 hash_seed: shard.hash_seed,
+                from_shard,
+                from_seed,
                 question: Some(question.clone()),
             };
             match timeout_at(until, self.link.ask_shard(&node.peer, request)).await {
                 Ok(Err(problem)) if may_pass(&problem) => why = format!("{problem}"),
+                Ok(Ok(answer)) if answer.is_removed => return Err(self.stop_as_removed()),
                 Ok(answer) => return answer,
                 Err(_) => why = "no answer in time".to_owned(),
             }
@@ -135,6 +149,19 @@ impl Shards {
         }
         let message = format!("no leader of shard `{}` can be reached{why}", shard.name);
         Err(Problem::new(Reason::NoLeader, message).retry_after(RETRY_AFTER))
+    }
+
+    /// Whether a group has a majority, and can be reached.
+    pub(crate) async fn is_alive(&self, shard: &Shard, deadline: Instant) -> bool {
+        let deadline = half_way(deadline).min(Instant::now() + ALIVE_WAIT_MAX);
+        let answer = self.ask(shard, Question::IsAlive(true), deadline).await;
+        answer.is_ok()
+    }
+
+    fn stop_as_removed(&self) -> Problem {
+        let why = "this node's shard was removed from the cluster, or replaced by a restored one; to use the machine again, empty its data directory";
+        self.log.replica.fail(why);
+        Problem::new(Reason::ShuttingDown, why)
     }
 
     fn encode(&self, act: Option<Act>, command: Command) -> Bytes {
@@ -154,6 +181,24 @@ fn decode(command: Bytes) -> Result<StoredCommand, Problem> {
 
 pub(crate) fn change(change: ChangeCatalog) -> Command {
     Command::ChangeCatalog(Box::new(change))
+}
+
+pub(crate) fn no_shard(name: &str) -> Problem {
+    let message = format!("shard `{name}` not found; `ticketrail shard list` shows all");
+    Problem::new(Reason::ShardNotFound, message)
+}
+
+/// The error for a shard whose nodes a restore has forgotten.
+#[must_use]
+pub fn not_attached(shard: &Shard) -> Problem {
+    let (who, name) = match shard.id {
+        ShardId::MAIN => ("this node's shard".to_owned(), "NAME"),
+        _ => (format!("shard `{}`", shard.name), shard.name.as_str()),
+    };
+    let message = format!(
+        "{who} has not been attached since a restore: run `ticketrail shard create {name} --peer ADDR` at a node of `main`"
+    );
+    Problem::new(Reason::NoLeader, message).retry_after(RETRY_AFTER)
 }
 
 fn may_pass(problem: &Problem) -> bool {

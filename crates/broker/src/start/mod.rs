@@ -115,6 +115,7 @@ impl Broker {
             name: config.shard,
             are_many: has_shards,
             place: (config.node.0 as usize).into(),
+            hashed: None.into(),
         };
         let access = Arc::new(Access::new(
             shards,

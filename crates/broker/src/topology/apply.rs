@@ -20,7 +20,7 @@ use super::public_form::topology_change;
 use super::undeclared::check_empty;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::limits::{ANSWER_BYTES_MAX, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
-use crate::input::names::{Namespace, QueueName};
+use crate::input::names::{Name, Namespace, QueueName};
 use crate::input::valid::Valid;
 use crate::log::submit::RETRY_AFTER;
 use crate::log::visibility::Visibility;
@@ -134,6 +134,11 @@ impl AuthorizedBroker {
             again
                 .await
                 .map_err(|problem| in_part(problem, changes.len(), 1))?;
+            for (name, _) in &declared.queues {
+                let queue = Name::new(namespace, name, "name")?;
+                let restored = self.restore_bindings(queue, deadline).await;
+                restored.map_err(|problem| in_part(problem, changes.len(), 1))?;
+            }
             let last = self.apply_policies(namespace, &policies, deadline).await;
             last.map_err(|problem| in_part(problem, changes.len(), 1))?;
         }

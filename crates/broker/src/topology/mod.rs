@@ -13,6 +13,7 @@
 
 mod apply;
 mod changes;
+mod create_shard;
 mod declared;
 mod declared_policies;
 mod declaring;

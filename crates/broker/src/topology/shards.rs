@@ -1,134 +1,107 @@
-//! The calls that add, list and remove shards, and place namespaces. Only administrators may use them.
+//! The calls that list and remove shards, and place namespaces.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 
-use ticketrail_core::command::{ChangeCatalog, CopyCatalog, PlaceNamespace};
+use futures::future::try_join_all;
+use ticketrail_core::command::{ChangeCatalog, PlaceNamespace, Placed};
 use ticketrail_core::shard::{MAIN, Shard, ShardId, ShardNode};
-use ticketrail_core::{Labels, Row, State};
+use ticketrail_core::{Labels, State};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::peer::ask_shard_request::Question;
-use ticketrail_proto::stored::decode_row;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
+use crate::access::Resource;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::state::done;
 use crate::input::check;
 use crate::input::names::Namespace;
 use crate::input::valid::Valid;
-use crate::runtime::half_way;
-use crate::shards::change;
+use crate::shards::{change, no_shard};
+
+const CHANGES_AT_A_TIME: usize = 64;
 
 impl AuthorizedBroker {
-    /// Adds the group of the node at `peer_address` as a shard. Returns whether that is news. A repetition tells it the current addresses of `main`.
+    /// Removes a shard. One that `is_lost` gives up its namespaces.
     ///
     /// # Errors
-    /// That is no new group of this name; the cluster has an archive; no leader of either in time.
-    pub async fn create_shard(
+    /// No such shard; it is `main`; it owns a namespace and is not lost; no leader in time.
+    pub async fn remove_shard(
         &self,
         name: &str,
-        peer_address: &str,
+        is_lost: bool,
         deadline: Instant,
-    ) -> Result<bool, Problem> {
-        self.caller().require_admin().await?;
-        check::new_name(name, "name")?;
-        let (shards, log) = (&self.broker().access().shards, self.log());
-        log.await_version(&change(ChangeCatalog::Remove(ShardId::MAIN)), deadline)
-            .await?;
-        let (new, copies) = self.describe(name, peer_address, deadline).await?;
-        let own = shards.own();
-        if let Some(node) = own
-            .nodes
-            .iter()
-            .chain(&new.nodes)
-            .find(|it| is_wildcard(&it.peer))
-        {
-            return Err(refused(format!(
-                "other shards cannot reach node {} at `{}`; set its `peer_advertise`, or correct its `bootstrap`",
-                node.id, node.peer
-            )));
-        }
-        let there = self.shard_named(name, deadline).await?;
-        let identity = |it: &Shard| (it.cluster_id, it.hash_seed);
-        match there.map(|it| identity(&it) == identity(&new)) {
-            Some(false) => {
-                return Err(refused(format!(
-                    "shard `{name}` exists, with other nodes or other disks; choose another name"
-                )));
-            }
-            None if new.id != ShardId::MAIN => {
-                return Err(refused(format!(
-                    "the node at `{peer_address}` has belonged to a cluster before; empty the data directories of its shard"
-                )));
-            }
-            Some(true) | None => {}
-        }
-        let detail = format!("with the node at {peer_address}");
-        let act = self.caller().act_in_cluster("CreateShard", name, detail);
-        if copies == 0 {
-            let add = change(ChangeCatalog::Add(new.clone()));
-            self.write_audited(act, add, deadline, done).await?;
-        }
-        if let Some(news) = shards.new_members() {
-            log.submit(&change(news), deadline).await?;
-        }
-        let catalog = self.replica().with_state(|state| state.catalog().cloned());
-        let catalog = catalog.unwrap_or_default();
-        if catalog.shards.iter().any(|it| it.nodes.is_empty()) {
-            let message = "the members are changing; try again";
-            return Err(Problem::new(Reason::NoLeader, message));
-        }
-        let first = CopyCatalog {
-            copies,
-            own: catalog.named(name).ok_or_else(|| no_shard(name))?.id,
-            shards: catalog.shards,
-            ..CopyCatalog::default()
-        };
-        let first = change(ChangeCatalog::Copy(first));
-        shards.propose(&new, None, first, deadline).await?;
-        Ok(copies == 0)
-    }
-
-    /// Removes a shard.
-    ///
-    /// # Errors
-    /// No such shard; it is `main`, or owns a namespace; no leader in time.
-    pub async fn remove_shard(&self, name: &str, deadline: Instant) -> Result<(), Problem> {
-        self.caller().require_admin().await?;
+    ) -> Result<(), Problem> {
+        self.require_admin_at_main().await?;
         let shard = self.shard_named(name, deadline).await?;
-        let id = shard.ok_or_else(|| no_shard(name))?.id;
-        let owned = self
-            .replica()
-            .with_state(|state| namespaces_by_shard(state).remove(&id));
-        if let Some(owned) = owned {
+        let shard = shard.ok_or_else(|| no_shard(name))?;
+        if shard.id == ShardId::MAIN {
+            let message = "`main` has the users and the namespace `default`, and cannot be removed";
+            return Err(refused(message.to_owned()));
+        }
+        if is_lost && (self.broker().access().shards.is_alive(&shard, deadline)).await {
             return Err(refused(format!(
-                "shard `{name}` owns the namespace `{}` ({} in all), and only an empty shard can be removed",
-                owned[0],
-                owned.len()
+                "shard `{name}` answers, so it is not lost: delete its namespaces, and remove it without --lost"
             )));
         }
-        let act = (self.caller()).act_in_cluster("RemoveShard", name, String::new());
-        let remove = change(ChangeCatalog::Remove(id));
+        let owned = self.replica().with_state(|state| {
+            let owned = state.placements().filter(|(_, it)| it.shard == shard.id);
+            Vec::from_iter(owned.map(|(name, placement)| Placed {
+                namespace: name.to_owned(),
+                placement,
+            }))
+        });
+        let detail = match owned.first() {
+            None => String::new(),
+            Some(_) if is_lost => format!("as lost, with {} namespaces", owned.len()),
+            Some(first) => {
+                return Err(refused(format!(
+                    "shard `{name}` owns the namespace `{}` ({} in all): delete them first with `ticketrail namespace delete`, or if it is gone for good, give them up with --lost",
+                    first.namespace,
+                    owned.len()
+                )));
+            }
+        };
+        if !owned.is_empty() {
+            // Shut the group out first, so that it stops if it comes back after some of its names are free.
+            let nobody = Shard {
+                hash_seed: 0,
+                nodes: Vec::new(),
+                ..shard.clone()
+            };
+            self.change_all([ChangeCatalog::Attach(nobody)], deadline)
+                .await?;
+        }
+        let released = owned.into_iter().map(ChangeCatalog::Release);
+        self.change_all(released, deadline).await?;
+        let act = self.caller().act_in_cluster("RemoveShard", name, detail);
+        let remove = change(ChangeCatalog::Remove(shard.id));
         self.write_audited(act, remove, deadline, done)
             .await
             .map(drop)
     }
 
-    /// All shards, the oldest first.
-    ///
-    /// # Errors
-    /// No leader in time.
-    pub async fn shards(&self, deadline: Instant) -> Result<Vec<v1::Shard>, Problem> {
-        self.caller().require_admin().await?;
-        self.broker().access().catch_up(deadline).await?;
-        let (mut shards, mut owned) = self.replica().with_state(|state| {
-            let shards = state.catalog().map(|it| it.shards.clone());
-            (shards.unwrap_or_default(), namespaces_by_shard(state))
+    /// All shards as this node knows them, the oldest first, with the namespaces in which the caller has any right.
+    pub async fn shards(&self, deadline: Instant) -> Vec<v1::Shard> {
+        if self.broker().has_shards() {
+            // This list is needed most while a shard is away.
+            let _ = self.broker().access().catch_up_within(deadline).await;
+        }
+        let visibility = self.visibility();
+        let mut owned = BTreeMap::<_, Vec<_>>::new();
+        let mut shards = self.replica().with_state(|state| {
+            let seen = state.placements();
+            for (name, it) in seen.filter(|(name, _)| visibility.sees_namespace(name)) {
+                owned.entry(it.shard).or_default().push(name.to_owned());
+            }
+            state.catalog().map_or(Vec::new(), |it| it.shards.clone())
         });
-        // Only the questions of other shards keep the members of `main` current there.
-        if shards.len() < 2 {
-            shards = vec![self.only_shard()];
+        // The catalog learns of new members only when shards ask each other.
+        let own = self.only_shard();
+        match shards.iter_mut().find(|it| it.id == own.id) {
+            Some(_) if own.nodes.is_empty() => {}
+            Some(known) => known.nodes.clone_from(&own.nodes),
+            None => shards.push(own.clone()),
         }
         let node = |it: ShardNode| v1::ShardNode {
             node_id: it.id.0,
@@ -139,8 +112,9 @@ impl AuthorizedBroker {
             name: it.name,
             nodes: it.nodes.into_iter().map(node).collect(),
             namespaces: owned.remove(&it.id).unwrap_or_default(),
+            is_own: it.id == own.id,
         });
-        Ok(public.collect())
+        public.collect()
     }
 
     /// Creates a namespace in a shard. Returns whether it is new.
@@ -153,7 +127,7 @@ impl AuthorizedBroker {
         shard: &str,
         deadline: Instant,
     ) -> Result<bool, Problem> {
-        self.caller().require_admin().await?;
+        self.require_admin_at_main().await?;
         let found = self.shard_named(shard, deadline).await?;
         let (id, name) = (found.ok_or_else(|| no_shard(shard))?.id, namespace.0);
         let placement = |state: &State| state.placement(name);
@@ -170,9 +144,10 @@ impl AuthorizedBroker {
             Some(there) if there.shard == id => return Ok(false),
             Some(there) => {
                 let owner = self.broker().shard(there.shard).unwrap_or_default().name;
-                return Err(refused(format!(
-                    "namespace `{name}` exists in shard `{owner}`, and cannot move; choose another name"
-                )));
+                let message = format!(
+                    "namespace `{name}` exists in shard `{owner}`, and cannot move; delete it first, or choose another name"
+                );
+                return Err(refused(message));
             }
             None if id == ShardId::MAIN => {
                 let created = self.create_namespace(namespace, Valid(Labels::default()), deadline);
@@ -181,7 +156,9 @@ impl AuthorizedBroker {
             None => {}
         }
         let detail = format!("in shard `{shard}`");
-        let act = self.caller().act_in_cluster("PlaceNamespace", name, detail);
+        let act = self
+            .caller()
+            .act("CreateNamespace", Resource::name(name, ""), detail);
         let place = change(ChangeCatalog::Place(PlaceNamespace {
             namespace: name.to_owned(),
             shard: id,
@@ -190,40 +167,35 @@ impl AuthorizedBroker {
         Ok(true)
     }
 
-    /// The group at a peer address, and how many copies of a catalog it has applied.
-    async fn describe(
-        &self,
-        name: &str,
-        peer: &str,
-        deadline: Instant,
-    ) -> Result<(Shard, u64), Problem> {
-        let asked = Shard {
-            name: name.to_owned(),
-            nodes: vec![ShardNode {
-                peer: peer.to_owned(),
-                ..ShardNode::default()
-            }],
-            ..Shard::default()
-        };
-        let (shards, question) = (
-            &self.broker().access().shards,
-            Question::Describe(name.to_owned()),
-        );
-        let answer = shards.ask(&asked, question, half_way(deadline)).await;
-        let answer = answer.map_err(|problem| match problem.reason() {
-            Reason::NotYet => refused(format!(
-                "`{peer}` is not the address for other nodes (`peer_listen`) of a node of release 0.5.0 or later"
+    /// Calls through the admin socket are not relayed to `main`.
+    pub(super) async fn require_admin_at_main(&self) -> Result<(), Problem> {
+        self.caller().require_admin().await?;
+        match self.broker().access().shards.follows_main() {
+            true => Err(refused(
+                "only `main` changes shards: use one of its nodes".to_owned(),
             )),
-            _ => problem,
-        })?;
-        match decode_row(&answer.description) {
-            Ok(Row::Catalog(row)) => row.shards.into_iter().next().zip(Some(row.copies)),
-            _ => None,
+            false => Ok(()),
         }
-        .ok_or_else(|| Problem::not_yet("a shard of another release"))
     }
 
-    async fn shard_named(&self, name: &str, deadline: Instant) -> Result<Option<Shard>, Problem> {
+    /// Commits independent changes, several at a time.
+    pub(super) async fn change_all(
+        &self,
+        changes: impl IntoIterator<Item = ChangeCatalog>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let commands = Vec::from_iter(changes.into_iter().map(change));
+        for some in commands.chunks(CHANGES_AT_A_TIME) {
+            try_join_all(some.iter().map(|it| self.log().submit(it, deadline))).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn shard_named(
+        &self,
+        name: &str,
+        deadline: Instant,
+    ) -> Result<Option<Shard>, Problem> {
         check::name(name, "shard")?;
         let read = |state: &State| state.catalog()?.named(name).cloned();
         let found = self.broker().read(deadline, read).await?;
@@ -238,26 +210,6 @@ impl AuthorizedBroker {
     }
 }
 
-fn namespaces_by_shard(state: &State) -> BTreeMap<ShardId, Vec<String>> {
-    let mut all = BTreeMap::<_, Vec<_>>::new();
-    for (name, placement) in state.placements() {
-        all.entry(placement.shard)
-            .or_default()
-            .push(name.to_owned());
-    }
-    all
-}
-
-fn is_wildcard(address: &str) -> bool {
-    (address.parse::<SocketAddr>()).is_ok_and(|it| it.ip().is_unspecified())
-}
-
-fn no_shard(name: &str) -> Problem {
-    refused(format!(
-        "shard `{name}` not found; `ticketrail shard list` shows all"
-    ))
-}
-
-fn refused(message: String) -> Problem {
-    Problem::new(Reason::InvalidField, message)
+pub(super) fn refused(message: String) -> Problem {
+    Problem::new(Reason::ShardNotReady, message)
 }

@@ -131,6 +131,8 @@ struct Node {
     /// With every right.
     broker: Handle,
     ear: Arc<Ear>,
+    /// The wall clock in milliseconds, which stands still.
+    clock: Arc<AtomicU64>,
     _folder: TempDir,
     _folders: Folders,
 }
@@ -151,6 +153,8 @@ impl Node {
         };
         let (folders, storage, _) = Folders::open_with(folder.path(), log).unwrap();
         let random = AtomicU64::new(1);
+        let clock = Arc::new(AtomicU64::new(1_000));
+        let wall = Arc::clone(&clock);
         let config = BrokerConfig {
             open_bucket: Arc::new(|_| {
                 Err(ticketrail_raft::ArchiveError::Local(
@@ -175,7 +179,7 @@ impl Node {
                 memory_bytes_max: (192 + 64) << 20,
                 ..AdmissionConfig::default()
             },
-            wall_clock: Arc::new(|| 1_000),
+            wall_clock: Arc::new(move || wall.load(Ordering::Relaxed)),
             entropy: Arc::new(move || u128::from(random.fetch_add(1, Ordering::Relaxed))),
             enclose: BrokerConfig::plain(),
         };
@@ -199,6 +203,7 @@ impl Node {
         let node = Self {
             broker: Handle::of_node(&broker),
             ear: ear.unwrap(),
+            clock,
             _folder: folder,
             _folders: folders,
         };

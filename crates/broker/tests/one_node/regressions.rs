@@ -1,5 +1,6 @@
 //! What once went wrong, each in the smallest situation that shows it.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -187,5 +188,23 @@ async fn the_number_of_a_member_that_was_never_up_is_not_given_again() {
         .unwrap();
     let with_it = async || Some(node.broker.node.cluster()).filter(|seen| seen.nodes.len() == 2);
     assert_eq!(eventually("the member", with_it).await.next_node, NodeId(3));
+    node.broker.node.shutdown().await;
+}
+
+#[tokio::test]
+async fn producer_ids_do_not_repeat_after_the_clock_has_stepped_back() {
+    const AHEAD_MS: u64 = 3_600_000;
+    let node = Node::start().await;
+    let before = node.clock.swap(AHEAD_MS, Ordering::Relaxed);
+    eventually("an entry with the wrong time", async || {
+        node.publish(1).await;
+        let replica = node.broker.node.replica();
+        let now = replica.with_state(|state| state.wall_now());
+        (now.0 >= AHEAD_MS).then_some(())
+    })
+    .await;
+    node.clock.store(before, Ordering::Relaxed);
+    let ids = BTreeSet::from_iter((0..10_000).map(|_| node.broker.new_producer_id()));
+    assert_eq!(ids.len(), 10_000);
     node.broker.node.shutdown().await;
 }

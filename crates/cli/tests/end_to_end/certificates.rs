@@ -164,8 +164,11 @@ fn certificates_get_further_names_and_keep_them() {
     );
 
     // A shared name does not hide that a file is another node's.
-    let looks = [(); 2].map(|()| node.reload(Ok(operator.settings("ticketrail-2.toml"))));
-    assert!(matches!(looks[1], Reload::Failed(_)), "{looks:?}");
+    operator.ok("certificate create --nodes 4=d --names a");
+    for other in ["ticketrail-2.toml", "ticketrail-4.pem"] {
+        let looks = [(); 2].map(|()| node.reload(Ok(operator.settings(other))));
+        assert!(matches!(looks[1], Reload::Failed(_)), "{other}: {looks:?}");
+    }
 
     operator.refused(&format!("{renew} --names a:1"), "`a:1` is not a DNS name");
     let many: Vec<String> = (0..100).map(|n| format!("host-{n}")).collect();

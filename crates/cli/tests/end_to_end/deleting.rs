@@ -23,6 +23,7 @@ fn no_command_loses_messages_silently() {
     a_purge_names_the_groups(&dev);
     a_script_at_a_terminal_is_not_asked(&dev, folder);
     a_policy_is_explained_and_deletes_only_with_consent(&dev, folder);
+    a_compacted_stream_names_what_its_policy_would_take(&dev, folder);
 }
 
 /// `log` has the offsets 0 to 5, of which 0 is large. The group `slow` has read none. In `fast`, 3 is parked, 4 waits for it, and the others are done.
@@ -266,4 +267,33 @@ fn a_policy_is_explained_and_deletes_only_with_consent(dev: &Dev, folder: &Path)
     assert_eq!(ready("mail"), 1);
     has(&says(dev, "policy show short"), "overflow drop_head");
     has(&dev.refused(&words("policy show careful")).1, "not found");
+}
+
+fn a_compacted_stream_names_what_its_policy_would_take(dev: &Dev, folder: &Path) {
+    says(
+        dev,
+        "policy set brief ^prices --applies-to streams --keep-messages 1",
+    );
+    says(dev, "queue create prices --kind stream --compact");
+    for key in ["tea", "coffee", "milk"] {
+        says(dev, &format!("publish prices 4.20 --group-key {key}"));
+    }
+    let file = folder.join("prices.toml");
+    std::fs::write(
+        &file,
+        "[queues.prices]\nkind = 'stream'\nkeep_forever = true\n",
+    )
+    .unwrap();
+    let apply = format!("topology apply {}", file.display());
+    let uncompact = "queue update prices --no-compact --keep forever";
+    let all = "up to 3 messages would be deleted from `prices`";
+    for (line, told) in [
+        ("queue update prices --keep forever", "no message would be"),
+        ("queue update prices --keep-age 7d", all),
+        (uncompact, all),
+        (apply.as_str(), all),
+    ] {
+        has(&says(dev, &format!("{line} --dry-run")), told);
+    }
+    has(&says(dev, uncompact), "2 messages deleted from `prices`");
 }

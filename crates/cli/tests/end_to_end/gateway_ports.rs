@@ -84,7 +84,7 @@ fn dev_lets_sqs_clients_ask_for_encryption() {
 }
 
 #[test]
-fn init_gives_secure_nodes_that_serve_sqs_one_signing_key() {
+fn init_gives_secure_nodes_that_serve_sqs_or_service_bus_one_signing_key() {
     let folder = tempfile::tempdir().unwrap();
     let init = |more: &str| {
         let mut init = Command::new(PROGRAM);
@@ -116,6 +116,10 @@ fn init_gives_secure_nodes_that_serve_sqs_one_signing_key() {
         "{said}"
     );
     assert_eq!(fs::read(&file).unwrap(), key);
+
+    init("--nodes a --amqp 5671 --servicebus 5300 --to bus --ca-dir .");
+    let sqs = written("bus/ticketrail-1.toml").sqs;
+    assert!(sqs.signing_key_file.is_some() && sqs.listen.is_none());
 }
 
 #[test]

@@ -10,6 +10,7 @@ pub(crate) fn all(dev: &Dev, folder: &Path) {
     a_held_key_is_shown_with_the_commands_that_free_it(dev);
     a_held_message_is_corrected_for_its_group_alone(dev);
     lines_have_their_keys_and_ids_in_fields(dev, folder);
+    a_compacted_stream_names_the_option_for_a_key(dev);
     commands_of_one_key_run_in_order(dev, folder);
     a_transaction_is_done_once_or_names_what_is_wrong(dev);
     a_file_has_the_settings(dev, folder);
@@ -169,6 +170,13 @@ fn lines_have_their_keys_and_ids_in_fields(dev: &Dev, folder: &Path) {
     }
     dev.ok(&words("queue update once --deduplication until-done"));
     assert_has(&dev.ok(&words("queue show once")), "until done");
+}
+
+fn a_compacted_stream_names_the_option_for_a_key(dev: &Dev) {
+    dev.ok(&words("queue create latest --kind stream --compact"));
+    let (_, error) = dev.refused(&words("publish latest 4.20"));
+    assert_has(&error, "--group-key KEY");
+    dev.ok(&words("queue delete latest"));
 }
 
 fn commands_of_one_key_run_in_order(dev: &Dev, folder: &Path) {

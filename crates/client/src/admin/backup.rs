@@ -37,26 +37,28 @@ pub enum BackupPart {
 
 impl Client {
     /// Requests a backup of everything confirmed so far from a single node, without retries. To choose the node, give the client
-    /// only that endpoint; a follower is less busy than the leader.
+    /// only that endpoint; a follower is less busy than the leader. With several shards, take one of each: see [`Client::with_shard`].
     ///
     /// # Errors
     /// `OVERLOADED` if the node is already creating a backup; no leader; no answer.
     pub async fn backup(&self) -> Result<Backup> {
         let pool = &self.shared.pool;
         let pick = pool.pick(Instant::now());
-        match Self::backup_at(pick.clone()).await {
+        match self.backup_at(pick.clone()).await {
             Err(error) if pool.has_new_login(&pick, &error).await => {
-                Self::backup_at(pool.pick(Instant::now())).await
+                self.backup_at(pool.pick(Instant::now())).await
             }
             answer => answer,
         }
     }
 
-    async fn backup_at(pick: Pick) -> Result<Backup> {
+    async fn backup_at(&self, pick: Pick) -> Result<Backup> {
         let failed = |status| Error::from_status(&status, &pick.endpoint);
         let mut service = ClusterServiceClient::new(pick.channel.clone())
             .max_decoding_message_size(DECODE_BYTES_MAX);
-        let asked = in_time(service.backup(pick.request(v1::BackupRequest {}))).await;
+        let mut request = pick.request(v1::BackupRequest {});
+        self.name_shard(&mut request);
+        let asked = in_time(service.backup(request)).await;
         let mut frames = asked.map_err(failed)?.into_inner();
         let first = in_time(frames.message()).await.map_err(failed)?;
         match first.and_then(|response| response.frame) {

@@ -9,12 +9,13 @@ use crate::error::Result;
 const FEATURE: &str = "shards";
 
 impl Client {
-    /// Adds the group of the node at `peer_address` as a shard. Its nodes must run with this name as their setting `shard`.
+    /// Adds the group of the node at `peer_address` as a shard, or attaches it again after a restore. Its nodes must run with this name
+    /// as their setting `shard`.
     ///
     /// # Errors
     ///
-    /// `INVALID_FIELD` if they do not, or the cluster has an archive; `NOT_YET` until all nodes run release 0.5.0; and the errors common
-    /// to all calls: see [`Error`](crate::Error).
+    /// `SHARD_NOT_READY` if they do not, or would replace nodes that answer; `NOT_YET` until all nodes run release 0.5.0; and the errors
+    /// common to all calls: see [`Error`](crate::Error).
     pub async fn create_shard(
         &self,
         name: impl Into<String>,
@@ -29,9 +30,22 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `INVALID_FIELD` if there is no such shard, or it owns one; and the errors common to all calls: see [`Error`](crate::Error).
+    /// `SHARD_NOT_FOUND`; `SHARD_NOT_READY` if it owns one; and the errors common to all calls: see [`Error`](crate::Error).
     pub async fn remove_shard(&self, name: impl Into<String>) -> Result<()> {
-        let request = v1::RemoveShardRequest { name: name.into() };
+        self.remove_shard_as(name.into(), false).await
+    }
+
+    /// Removes a shard whose nodes are gone for good, and gives up its namespaces with all their messages.
+    ///
+    /// # Errors
+    ///
+    /// `SHARD_NOT_FOUND`; `SHARD_NOT_READY` if it answers; and the errors common to all calls: see [`Error`](crate::Error).
+    pub async fn remove_lost_shard(&self, name: impl Into<String>) -> Result<()> {
+        self.remove_shard_as(name.into(), true).await
+    }
+
+    async fn remove_shard_as(&self, name: String, lost: bool) -> Result<()> {
+        let request = v1::RemoveShardRequest { name, lost };
         self.call_newer(FEATURE, Repeat::IfNothingDone, request)
             .await
             .map(drop)
@@ -51,7 +65,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `INVALID_FIELD` if there is no such shard, or another one has the namespace; and the errors common to all calls: see
+    /// `SHARD_NOT_FOUND`; `SHARD_NOT_READY` if another shard has the namespace; and the errors common to all calls: see
     /// [`Error`](crate::Error).
     pub async fn place_namespace(
         &self,

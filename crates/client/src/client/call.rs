@@ -194,6 +194,7 @@ impl Client {
             // A retry does not prefer the leader, which may be the problem.
             let (pick, timeout) = attempts.begin(std::mem::take(&mut prefers_leader))?;
             let mut framed = pick.request(request.clone());
+            self.name_shard(&mut framed);
             framed.set_timeout(timeout);
             let answer =
                 tokio::time::timeout(timeout + ANSWER_GRACE, send(pick.channel.clone(), framed));

@@ -6,6 +6,7 @@ pub(crate) mod compatibility;
 mod environment;
 pub(crate) mod failed_streams;
 mod login;
+mod shard;
 mod tls;
 
 use std::collections::HashSet;
@@ -45,6 +46,7 @@ pub(crate) const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
 pub struct Client {
     pub(crate) shared: Arc<Shared>,
     pub(crate) namespace: String,
+    pub(crate) shard: String,
     pub(crate) timeout: Duration,
     pub(crate) unreachable_max: Duration,
 }
@@ -90,6 +92,7 @@ pub struct ClientOptions {
     is_unreachable_max_set: bool,
     pub(crate) tls: TlsOptions,
     pub(crate) login: Option<Login>,
+    pub(crate) shard: String,
 }
 
 impl Default for ClientOptions {
@@ -101,6 +104,7 @@ impl Default for ClientOptions {
             is_unreachable_max_set: false,
             tls: TlsOptions::default(),
             login: None,
+            shard: String::new(),
         }
     }
 }
@@ -170,6 +174,7 @@ impl ClientOptions {
         Ok(Client {
             shared: Arc::new(shared),
             namespace: self.namespace,
+            shard: self.shard,
             timeout: self.timeout.min(FOR_EVER),
             unreachable_max: self.unreachable_max.min(FOR_EVER),
         })

@@ -22,6 +22,8 @@ const JOB_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a handler may keep running after an operator revokes its lease, so that it can finish or notice `Job::lease_lost`.
 const REVOKED_TIMEOUT: Duration = Duration::from_secs(2);
+/// A consumer with fewer batches a second stays where it is. That also bounds how many consumers of a quiet cluster come to the leader.
+const BATCHES_PER_SECOND_MIN: u64 = 20;
 
 /// Creates a [`Consumer`], which yields deliveries, or a [`Worker`](crate::Worker), which calls a handler with each.
 #[derive(Clone)]
@@ -41,6 +43,7 @@ pub struct ConsumerBuilder {
     pub(super) auto_extend: bool,
     pub(super) give_up_after: Duration,
     pub(super) wait_for_ready: bool,
+    pub(super) batches_per_second_min: u64,
     pub(crate) concurrency: u32,
     pub(crate) job_timeout: Duration,
     pub(crate) drain_timeout: Duration,
@@ -68,6 +71,7 @@ impl Client {
             auto_extend: false,
             give_up_after: Duration::MAX,
             wait_for_ready: true,
+            batches_per_second_min: BATCHES_PER_SECOND_MIN,
             concurrency: 1,
             job_timeout: JOB_TIMEOUT,
             drain_timeout: DRAIN_TIMEOUT,
@@ -265,6 +269,14 @@ impl ConsumerBuilder {
     #[must_use]
     pub fn failure_backoff(mut self, messages: u32, waits: RangeInclusive<Duration>) -> Self {
         self.failure_backoff = Some((messages, waits));
+        self
+    }
+
+    /// Sets from how many batches a second the consumer moves to the leader. Intended only for Ticketrail's own tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn active_from(mut self, batches_per_second: u64) -> Self {
+        self.batches_per_second_min = batches_per_second;
         self
     }
 

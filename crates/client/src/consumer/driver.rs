@@ -78,6 +78,7 @@ impl Driver {
         opened: oneshot::Sender<Result<()>>,
         queue: watch::Sender<String>,
     ) -> Self {
+        let placement = Placement::new(options.batches_per_second_min);
         Self {
             options,
             shared,
@@ -88,7 +89,7 @@ impl Driver {
             lease: Duration::ZERO,
             by_receipt: JoinSet::new(),
             output_turns: Arc::new(Semaphore::new(outputs::OUTPUT_CALLS_MAX)),
-            placement: Placement::new(),
+            placement,
             outage: Outage::default(),
             failed: FailedStreams::default(),
             tls_failures: TlsFailures::default(),
@@ -199,7 +200,7 @@ impl Driver {
         };
         self.options.client.shared.pool.succeeded(pick.index);
         self.failed = FailedStreams::default();
-        self.placement = Placement::new();
+        self.placement = Placement::new(self.options.batches_per_second_min);
         self.begin(&mut session, opened);
         let end = self.drive(&mut session, backoff).await;
         *down_since = Instant::now();

@@ -17,7 +17,7 @@ pub async fn ask_all(client: &Client, timeout: Duration) -> Answers {
     nodes.ask().await
 }
 
-/// As `ask_all`, and also asks each other member that the answers name.
+/// As `ask_all`, and also asks each other member that the answers name. An answer from another cluster is left out.
 pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
     let mut endpoints: Vec<String> = client.endpoints().map(str::to_owned).collect();
     let mut nodes = NodeClients::new(client, timeout);
@@ -33,7 +33,13 @@ pub async fn ask_members(client: &Client, timeout: Duration) -> Answers {
         return answers;
     }
     nodes.set(&endpoints);
-    nodes.ask().await
+    let Answers(mut all) = nodes.ask().await;
+    // From here, as through a tunnel, an advertised address may lead to another cluster.
+    all.retain(|one| match &one.answer {
+        Ok(seen) => answers.seen().any(|own| own.cluster_id == seen.cluster_id),
+        Err(_) => true,
+    });
+    Answers(all)
 }
 
 /// One client for each node, by its endpoint. Their connections are kept between polls.
@@ -80,6 +86,10 @@ impl NodeClients {
         true
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = &(String, Client)> {
+        self.clients.iter()
+    }
+
     pub(super) fn endpoints(&self) -> impl Iterator<Item = &String> {
         self.clients.iter().map(|(endpoint, _)| endpoint)
     }
@@ -95,7 +105,9 @@ impl NodeClients {
 
 /// The options of a polling client: it does not wait for an unreachable node, since the next poll tries again.
 pub(crate) fn polling_options(like: &Client, timeout: Duration) -> ClientOptions {
-    ClientOptions::new()
+    let mut options = ClientOptions::new();
+    options.shard.clone_from(&like.shard);
+    options
         .tls_of(like)
         .login_of(like)
         .timeout(timeout)

@@ -24,13 +24,14 @@
 //! # }
 //! ```
 //!
-//! [`ask_all`] asks each endpoint once, and returns the nodes' full answers.
+//! [`ask_all`] asks each endpoint once, and returns the nodes' full answers. With several shards, [`find_shards`] has a client for each.
 
 mod answers;
 mod ask;
 mod group;
 mod node;
 mod queue;
+mod shard;
 mod watcher;
 mod workers;
 
@@ -48,6 +49,7 @@ pub use ask::{ask_all, ask_members};
 pub use group::GroupRow;
 pub use node::{KnownNode, NodeRow, NodeState};
 pub use queue::{QueueRow, is_full};
+pub use shard::{KnownShard, ShardRow, find_shards};
 pub use watcher::Watcher;
 
 /// The result of one poll.
@@ -58,7 +60,7 @@ pub struct Overview {
     pub looked: bool,
     /// The cluster's id, 16 bytes; empty until a node has answered.
     pub cluster_id: Bytes,
-    /// The leader; none where no node knows of one.
+    /// The leader, of `main` if there are several shards; none where no node knows of one.
     pub leader_node_id: Option<u64>,
     /// The cluster's clock; none until a node has answered.
     pub clock: Option<Clock>,
@@ -68,7 +70,9 @@ pub struct Overview {
     pub publishes_refused: Option<PublishesRefused>,
     /// The permissions of unauthenticated clients, and whether any node listens beyond loopback; `None` for nodes older than release 0.3.0.
     pub openness: Option<Openness>,
-    /// All known nodes, sorted by id.
+    /// The shards, `main` first. Empty if the cluster has only one.
+    pub shards: Vec<ShardRow>,
+    /// All known nodes, sorted by shard and id.
     pub nodes: Vec<NodeRow>,
     /// The error, if no node answered. `nodes` is then from an earlier poll.
     pub nodes_error: Option<Error>,
@@ -82,6 +86,8 @@ pub struct Overview {
     pub more_groups: bool,
     /// The error, if the queues could not be fetched. `queues` is then from an earlier poll.
     pub queues_error: Option<Error>,
+    /// The namespaces whose shard did not answer while others did, sorted. Their queues and groups are from an earlier poll.
+    pub unavailable_namespaces: Vec<String>,
     /// The age of the data in `queues`.
     pub queues_age: Duration,
     /// How far back the nodes' records of departed consumers go. `None` if the cluster could not list its consumers.
@@ -102,6 +108,18 @@ impl Overview {
         groups.filter(|group| {
             group.row.name == stream.name && group.row.namespace == stream.namespace
         })
+    }
+
+    /// Whether the last poll has counted the queues of this namespace.
+    pub fn is_current(&self, namespace: &str) -> bool {
+        let unavailable = &self.unavailable_namespaces;
+        let found = unavailable.binary_search_by(|it| it.as_str().cmp(namespace));
+        self.queues_error.is_none() && found.is_err()
+    }
+
+    /// The nodes of one shard.
+    pub fn nodes_of<'a>(&'a self, shard: &'a str) -> impl Iterator<Item = &'a NodeRow> {
+        self.nodes.iter().filter(move |node| node.shard == shard)
     }
 
     /// How many of the nodes answer.

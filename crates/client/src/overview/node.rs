@@ -10,8 +10,10 @@ use crate::error::Error;
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct NodeRow {
-    /// Its id.
+    /// Its id, which is unique within its shard.
     pub node_id: u64,
+    /// Its shard; empty if the cluster has only one.
+    pub shard: String,
     /// Its Raft role; none while it is down, because its last role is out of date.
     pub role: Option<NodeRole>,
     /// Where it serves clients, `host:port`.
@@ -41,6 +43,7 @@ impl NodeRow {
         let disk = node.own.and_then(|own| own.disk.as_ref());
         Self {
             node_id: node.node_id,
+            shard: String::new(),
             role: node.error.is_none().then(|| node.role()),
             client_address: node
                 .node

@@ -1,5 +1,7 @@
 //! Polls a cluster: asks every known node for its state, and any one of them for the queues.
 
+mod shards;
+
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -16,6 +18,7 @@ use super::ask::{NodeClients, polling_options};
 use super::group::GroupRow;
 use super::node::{NodeRow, NodeState};
 use super::queue::{Counted, QueueRow};
+use super::shard::KnownShard;
 use super::workers::Workers;
 use crate::client::Client;
 use crate::client::clock::Clock;
@@ -41,6 +44,8 @@ struct Found {
     more_queues: bool,
     groups: Vec<Group>,
     more_groups: bool,
+    /// The namespaces whose shard did not answer, sorted.
+    unavailable: Vec<String>,
 }
 
 /// Polls a cluster on demand, and remembers the counts that rates need.
@@ -61,6 +66,10 @@ pub struct Watcher {
     before: HashMap<u64, Counted>,
     last: Overview,
     queues_seen: Instant,
+    /// A watcher of the nodes of each shard, if there are several.
+    shards: Vec<(KnownShard, Watcher)>,
+    /// When the cluster last said that it has one shard.
+    had_one_shard: Option<Instant>,
 }
 
 impl Watcher {
@@ -82,6 +91,8 @@ impl Watcher {
             before: HashMap::new(),
             last: Overview::default(),
             queues_seen: Instant::now(),
+            shards: Vec::new(),
+            had_one_shard: None,
         };
         watcher.set_discovered(BTreeSet::new());
         Ok(watcher)
@@ -102,18 +113,30 @@ impl Watcher {
     /// Polls once. It never fails: errors are reported in the [`Overview`]. Nodes that hang or elect a leader delay
     /// it by some seconds. Dropping the future undoes nothing.
     pub async fn look(&mut self) -> Overview {
+        self.list_shards().await;
+        match self.shards.is_empty() {
+            true => self.look_at_only_shard().await,
+            false => self.look_at_shards().await,
+        }
+        self.last.looked = true;
+        self.last.clone()
+    }
+
+    async fn look_at_only_shard(&mut self) {
         // Rates use the time at which the counts arrived, however long the other answers take.
         let queues = async { (self.ask_queues().await, Instant::now()) };
         let (answers, (queues, counted_at), workers) =
             tokio::join!(self.nodes.ask(), queues, self.ask_workers());
-        if self.note_nodes(&answers) {
+        self.note_and_discover(&answers).await;
+        self.note_queues(queues, counted_at, workers);
+    }
+
+    async fn note_and_discover(&mut self, answers: &Answers) {
+        if self.note_nodes(answers) {
             // The answers changed the set of known nodes, so poll again to include any new ones.
             let answers = self.nodes.ask().await;
             self.note_nodes(&answers);
         }
-        self.note_queues(queues, counted_at, workers);
-        self.last.looked = true;
-        self.last.clone()
     }
 
     /// Records the nodes' answers. Returns whether the set of known nodes has changed.
@@ -177,13 +200,21 @@ impl Watcher {
                 ..Namespace::default()
             }],
         };
+        let names = Vec::from_iter(namespaces.into_iter().map(|it| it.name));
+        self.ask_namespaces(&self.queues, &names).await
+    }
+
+    async fn ask_namespaces(&self, client: &Client, names: &[String]) -> Result<Found> {
         let mut found = Found::default();
-        for namespace in namespaces {
+        for name in names {
             if found.queues.len() == self.queues_max {
                 found.more_queues = true;
                 break;
             }
-            match self.ask_namespace(&namespace.name, &mut found).await {
+            match self
+                .ask_namespace(client.with_namespace(name), &mut found)
+                .await
+            {
                 Ok(()) => {}
                 // Skip a namespace that was deleted, or became inaccessible, after it was listed.
                 Err(error) if self.everywhere && is_deleted_or_forbidden(&error) => {}
@@ -193,9 +224,8 @@ impl Watcher {
         Ok(found)
     }
 
-    async fn ask_namespace(&self, namespace: &str, found: &mut Found) -> Result<()> {
+    async fn ask_namespace(&self, client: Client, found: &mut Found) -> Result<()> {
         let left = self.queues_max - found.queues.len();
-        let client = self.queues.with_namespace(namespace);
         let (queues, more) = self.ask_queues_of(&client, left).await?;
         let left = self.queues_max - found.groups.len();
         let (groups, more_groups) = super::group::ask(&client, &queues, left).await?;
@@ -284,10 +314,24 @@ impl Watcher {
             let workers = workers.take(&queue);
             QueueRow::new(queue, stats, workers, before.get(&key), &counted)
         };
+        // The rows of a shard that does not answer stay, without their rates.
+        let keeps = |row: &mut QueueRow| {
+            (row.published_per_second, row.acknowledged_per_second) = (None, None);
+            found.unavailable.binary_search(&row.namespace).is_ok()
+        };
+        seen.queues.retain_mut(keeps);
+        seen.groups.retain_mut(|group| keeps(&mut group.row));
         let queues = found.queues.into_iter();
-        seen.queues = queues.map(|(queue, stats)| row(queue, &stats)).collect();
+        seen.queues
+            .extend(queues.map(|(queue, stats)| row(queue, &stats)));
         let groups = found.groups.into_iter();
-        seen.groups = groups.map(|group| GroupRow::new(group, &mut row)).collect();
+        seen.groups
+            .extend(groups.map(|group| GroupRow::new(group, &mut row)));
+        seen.queues
+            .sort_by(|one, other| one.namespace.cmp(&other.namespace));
+        seen.groups
+            .sort_by(|one, other| one.row.namespace.cmp(&other.row.namespace));
+        seen.unavailable_namespaces = found.unavailable;
         (seen.more_queues, seen.more_groups) = (found.more_queues, found.more_groups);
         (seen.queues_error, seen.queues_age) = (None, Duration::ZERO);
         self.queues_seen = now;

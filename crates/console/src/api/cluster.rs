@@ -1,11 +1,14 @@
 //! The cluster: its caps, its leadership and, where the console can, starting and stopping nodes.
 
+use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
+use ticketrail_client::Client;
 use ticketrail_views::json::node;
+use ticketrail_views::overview::several_shards;
 use tokio::sync::oneshot;
 
 use super::done;
@@ -29,22 +32,45 @@ async fn console(shared: UserState) -> Answer {
     })))
 }
 
-async fn caps(shared: UserState) -> Answer {
+#[derive(Deserialize)]
+struct Shard {
+    #[serde(default)]
+    shard: String,
+}
+
+/// Each shard has caps of its own.
+async fn caps(shared: UserState, Query(of): Query<Shard>) -> Answer {
     let fetch = async {
-        let caps = shared.client.caps().await?.caps;
+        let caps = shared.client.with_shard(&of.shard).caps().await?.caps;
         let caps: Vec<_> = caps.iter().map(node::cap).collect();
         Ok(Json(json!({ "caps": caps })))
     };
-    shared.cache.answer("caps".to_owned(), fetch).await
+    shared
+        .cache
+        .answer(format!("caps {}", of.shard), fetch)
+        .await
 }
 
 #[derive(Deserialize)]
 struct NodeId {
     node: u64,
+    #[serde(default)]
+    shard: String,
+}
+
+/// Refuses a request that names a node but no shard, if there are several: ids count within each.
+pub(super) async fn require_shard(client: &Client, shard: &str) -> Result<(), Refused> {
+    if shard.is_empty() && !several_shards(client).await?.is_empty() {
+        let message = "the cluster has several shards: name that of the node";
+        return Err(Refused::field("shard", message));
+    }
+    Ok(())
 }
 
 async fn lead(shared: UserState, Json(wanted): Json<NodeId>) -> Answer {
-    let moved = shared.client.transfer_leadership(wanted.node).await?;
+    require_shard(&shared.client, &wanted.shard).await?;
+    let client = shared.client.with_shard(wanted.shard);
+    let moved = client.transfer_leadership(wanted.node).await?;
     Ok(Json(json!({ "leader": moved.leader_node_id })))
 }
 

@@ -7,12 +7,14 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use futures::future::join_all;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use ticketrail_client::Client;
 use ticketrail_client::proto::ListClientsResponse;
 use ticketrail_views::json::client;
-use ticketrail_views::overview::{KnownNode, ask_members, client_of};
+use ticketrail_views::json::node::{in_shard, with_silent};
+use ticketrail_views::overview::{KnownNode, KnownShard, ask_members, client_of, find_shards};
 
+use super::cluster::require_shard;
 use crate::http::answer::{Answer, Refused};
 use crate::shared::UserState;
 
@@ -31,47 +33,95 @@ async fn show(shared: UserState) -> Answer {
     let fetch = async {
         // Otherwise the nodes' refusals would look like their silence.
         shared.require_admin("list connections")?;
-        let answers = ask_members(&shared.client, NODE_TIMEOUT).await;
-        if let (None, Some(error)) = (answers.newest(), answers.first_error()) {
-            return Err(Refused::from(error.clone()));
+        let shards = find_shards(&shared.client, NODE_TIMEOUT).await?;
+        let parts = match shards.is_empty() {
+            true => vec![of_shard(&shared.client, "").await?],
+            false => join_all(shards.iter().map(of_one_of_several)).await,
+        };
+        let mut all = Listed::default();
+        for part in parts {
+            all.connections.extend(part.connections);
+            all.count += part.count;
+            all.silent.extend(part.silent);
         }
-        let nodes = answers.nodes();
-        let lists = join_all(nodes.iter().map(|node| list(&shared.client, node))).await;
-        let (mut connections, mut count, mut silent) = (Vec::new(), 0_u64, Vec::new());
-        for (node, listed) in nodes.iter().zip(lists) {
-            let Ok(listed) = listed else {
-                silent.push(node.node_id);
-                continue;
-            };
-            count += u64::from(listed.client_count);
-            let clients = listed.clients.iter();
-            connections.extend(clients.map(|one| client::json(node.node_id, one)));
-        }
-        Ok(Json(json!({
-            "connections": connections,
-            "connection_count": count,
-            "silent_node_ids": silent,
-        })))
+        let answer = json!({ "connections": all.connections, "connection_count": all.count });
+        Ok(Json(with_silent(answer, &all.silent)))
     };
     shared.cache.answer("connections".to_owned(), fetch).await
 }
 
-async fn list(like: &Client, node: &KnownNode<'_>) -> Result<ListClientsResponse, Refused> {
-    let client = reach(like, Some(node), NODE_TIMEOUT)?;
+#[derive(Default)]
+struct Listed {
+    connections: Vec<Value>,
+    count: u64,
+    /// The nodes that did not answer, as (shard, id).
+    silent: Vec<(String, u64)>,
+}
+
+async fn of_one_of_several(shard: &KnownShard) -> Listed {
+    let nodes = shard.listed.nodes.iter();
+    let silent = Vec::from_iter(nodes.map(|it| (shard.name().to_owned(), it.node_id)));
+    let listed = of_shard(&shard.reach(NODE_TIMEOUT).await, shard.name()).await;
+    listed.unwrap_or(Listed {
+        silent,
+        ..Listed::default()
+    })
+}
+
+/// `shard` is empty if the cluster has only one.
+async fn of_shard(client: &Client, shard: &str) -> Result<Listed, Refused> {
+    let answers = ask_members(client, NODE_TIMEOUT).await;
+    if let (None, Some(error)) = (answers.newest(), answers.first_error()) {
+        return Err(Refused::from(error.clone()));
+    }
+    let nodes = answers.nodes();
+    let lists = join_all(nodes.iter().map(|node| list(client, shard, node))).await;
+    let mut all = Listed::default();
+    for (node, listed) in nodes.iter().zip(lists) {
+        let Ok(listed) = listed else {
+            all.silent.push((shard.to_owned(), node.node_id));
+            continue;
+        };
+        all.count += u64::from(listed.client_count);
+        let objects = listed
+            .clients
+            .iter()
+            .map(|it| client::json(node.node_id, it));
+        all.connections
+            .extend(objects.map(|it| in_shard(it, shard)));
+    }
+    Ok(all)
+}
+
+async fn list(
+    like: &Client,
+    shard: &str,
+    node: &KnownNode<'_>,
+) -> Result<ListClientsResponse, Refused> {
+    let client = reach(like, Some(node), NODE_TIMEOUT)?.with_shard(shard);
     Ok(client.clients().await?)
 }
 
 #[derive(Deserialize)]
 struct Connection {
     node: u64,
+    #[serde(default)]
+    shard: String,
     address: String,
 }
 
 async fn close(shared: UserState, Json(wanted): Json<Connection>) -> Answer {
-    let answers = ask_members(&shared.client, NODE_TIMEOUT).await;
+    require_shard(&shared.client, &wanted.shard).await?;
+    let shards = find_shards(&shared.client, NODE_TIMEOUT).await?;
+    let shard = shards.iter().find(|it| it.name() == wanted.shard);
+    let there = match shard {
+        Some(shard) => shard.reach(NODE_TIMEOUT).await,
+        None => shared.client.with_shard(&wanted.shard),
+    };
+    let answers = ask_members(&there, NODE_TIMEOUT).await;
     let nodes = answers.nodes();
     let node = nodes.iter().find(|node| node.node_id == wanted.node);
-    let client = reach(&shared.client, node, CLOSE_TIMEOUT)?;
+    let client = reach(&there, node, CLOSE_TIMEOUT)?.with_shard(wanted.shard);
     let answer = client.close_connection(wanted.address).await?;
     Ok(Json(json!({ "closed": answer.closed.len() })))
 }

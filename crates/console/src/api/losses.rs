@@ -8,9 +8,7 @@ use axum::{Json, Router};
 use serde_json::{Value, json};
 use ticketrail_client::QueueSettings;
 use ticketrail_client::proto::topology_change::Subject;
-use ticketrail_client::proto::{
-    ChangeKind, Group, PolicyValueStatus, Queue, Right, Topology, TopologyChange,
-};
+use ticketrail_client::proto::{ChangeKind, Group, Queue, Right, Topology, TopologyChange};
 use ticketrail_views::advice::retention::{self, Count, Limits, lower, unfinished};
 use ticketrail_views::json::{duration, text};
 
@@ -81,7 +79,7 @@ pub(super) async fn of_settings(
         let messages = unfinished(&client.queue_stats(&of.queue).await?);
         return Ok(when_unused(of, &old, new, messages));
     }
-    let Some(limits) = Limits::lowered(&old, &retention_under_policy(&queue, &old, new)) else {
+    let Some(limits) = Limits::lowered(&queue, new) else {
         return Ok(None);
     };
     let groups = client.list_groups(&of.queue).await?;
@@ -96,27 +94,6 @@ pub(super) async fn of_settings(
     loss["messages"] = json!(cut);
     loss["is_later"] = limits.later(&stats, &[]).is_some().into();
     Ok((cut.0 > 0).then_some(loss))
-}
-
-/// A stream's `own` settings, with the limits that its policy gives it now: those always win.
-fn retention_under_policy(
-    stream: &Queue,
-    now: &QueueSettings,
-    own: &QueueSettings,
-) -> QueueSettings {
-    let mut settings = own.clone();
-    let values = stream.policy.iter().flat_map(|policy| &policy.values);
-    for value in values.filter(|value| value.status() == PolicyValueStatus::Applied) {
-        match value.name.as_str() {
-            "max_age" => settings.max_age = now.max_age,
-            "max_messages" => settings.max_messages = now.max_messages,
-            "max_bytes" => {
-                (settings.max_bytes, settings.max_partition_bytes) = (now.max_bytes, None)
-            }
-            _ => {}
-        }
-    }
-    settings
 }
 
 fn when_unused(

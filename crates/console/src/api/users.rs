@@ -12,10 +12,11 @@ use prost_types::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{
-    AccessCount, AuditEntry, GetLoginActivityResponse, ListAuditEntriesRequest, Secret, SecretKind,
-    SecretUse, User,
+    AccessCount, GetLoginActivityResponse, ListAuditEntriesRequest, Secret, SecretKind, SecretUse,
+    User,
 };
-use ticketrail_views::json::user::{audit_entry_json, permission_json};
+use ticketrail_views::audit::{Entry, Log, Logins};
+use ticketrail_views::json::user::permission_json;
 use ticketrail_views::json::{text, time};
 use tokio::time::Instant;
 
@@ -45,7 +46,7 @@ struct Named {
 async fn users(shared: UserState, Query(of): Query<Named>) -> Answer {
     let client = &shared.client;
     let fetch = async {
-        let (mut all, activity) = try_join!(client.users(), client.login_activity(""))?;
+        let (mut all, activity) = try_join!(client.users(), Logins::ask(client, ""))?;
         let part = of.user.to_lowercase();
         all.retain(|one| one.name.to_lowercase().contains(&part));
         let mut uses = Vec::from_iter(activity.nodes.iter().flat_map(|node| &node.secret_uses));
@@ -54,13 +55,12 @@ async fn users(shared: UserState, Query(of): Query<Named>) -> Answer {
         let uses = uses.into_iter().map(|one| (one.secret_id.as_str(), one));
         let uses = BTreeMap::from_iter(uses);
         let shown = all.iter().take(SHOWN_MAX).map(|one| user(one, &uses));
-        Ok(Json(json!({
+        Ok(Json(activity.with_silent(json!({
             "users": Vec::from_iter(shown),
             "user_count": all.len(),
             "anonymous_uses": added_up(activity.nodes.iter().flat_map(|node| &node.anonymous_uses)),
             "known_since": known_since(&activity.nodes),
-            "silent_node_ids": activity.silent,
-        })))
+        }))))
     };
     shared.cache.answer(format!("users {of:?}"), fetch).await
 }
@@ -103,12 +103,11 @@ fn secret(secret: &Secret, used: Option<&SecretUse>) -> Value {
 
 async fn refusals(shared: UserState, Query(of): Query<Named>) -> Answer {
     let fetch = async {
-        let activity = shared.client.login_activity(&of.user).await?;
-        Ok(Json(json!({
+        let activity = Logins::ask(&shared.client, &of.user).await?;
+        Ok(Json(activity.with_silent(json!({
             "refusals": added_up(activity.nodes.iter().flat_map(|node| &node.refusals)),
             "known_since": known_since(&activity.nodes),
-            "silent_node_ids": activity.silent,
-        })))
+        }))))
     };
     shared.cache.answer(format!("refusals {of:?}"), fetch).await
 }
@@ -172,19 +171,24 @@ async fn audit(shared: UserState, Query(filter): Query<Filter>) -> Answer {
         page_token: filter.page_token,
         ..ListAuditEntriesRequest::default()
     };
-    let began = Instant::now();
+    let (log, began, mut silent) = (Log::new(&shared.client), Instant::now(), BTreeMap::new());
     loop {
-        let page = shared.client.audit_page(request.clone()).await?;
+        let page = log.page(&request).await?;
+        silent.extend(page.silent);
         let reads_on = page.entries.is_empty() && !page.next_page_token.is_empty();
         if reads_on && began.elapsed() < AUDIT_LOOK_MAX {
             request.page_token = page.next_page_token;
             continue;
         }
-        return Ok(Json(json!({
+        let mut answer = json!({
             "entries": Vec::from_iter(page.entries.iter().map(entry)),
             "next_page_token": page.next_page_token,
             "kept_since": time(page.kept_since.as_ref()),
-        })));
+        });
+        if !silent.is_empty() {
+            answer["silent_shards"] = silent.into_keys().collect();
+        }
+        return Ok(Json(answer));
     }
 }
 
@@ -197,8 +201,8 @@ fn timestamp(field: &str, text: Option<String>) -> Result<Option<Timestamp>, Ref
 }
 
 /// Converts an audit entry to JSON. An empty `detail` becomes an empty string rather than null.
-fn entry(entry: &AuditEntry) -> Value {
-    let mut object = audit_entry_json(entry);
-    object["detail"] = entry.detail.as_str().into();
+fn entry(one: &Entry) -> Value {
+    let mut object = one.json();
+    object["detail"] = one.entry.detail.as_str().into();
     object
 }

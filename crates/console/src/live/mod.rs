@@ -76,11 +76,13 @@ impl Live {
         let list_again = Arc::new(Notify::new());
         let (rounds, listed) = mpsc::channel(1);
         let (policy, requires_tls) = watch::channel(None);
+        let (unavailable, to_skip) = watch::channel(Vec::new());
         let mut poller = Poller {
             watcher: Watcher::new(client, QUEUES_MAX)?.in_all_namespaces(),
             tracker: Tracker::default(),
             recorder,
             listed,
+            unavailable,
             looks,
             requires_tls: policy,
             history: Arc::clone(&history),
@@ -91,7 +93,7 @@ impl Live {
             while poller.is_let_in(&mut login_status).await {
                 tokio::select! {
                     () = poller.keep_looking() => return,
-                    () = namespaces::keep_listing(&client, &rounds, &again) => return,
+                    () = namespaces::keep_listing(&client, &to_skip, &rounds, &again) => return,
                     _ = LoginStatus::until_shut(&mut login_status, true) => {}
                 }
             }
@@ -169,6 +171,8 @@ struct Poller {
     /// The recorder's tracker, until the first poll that succeeds.
     recorder: Option<Arc<Mutex<Tracker>>>,
     listed: mpsc::Receiver<namespaces::Round>,
+    /// The namespaces whose shard does not answer, which the rounds skip.
+    unavailable: watch::Sender<Vec<String>>,
     looks: watch::Sender<Arc<Snapshot>>,
     requires_tls: watch::Sender<Option<bool>>,
     history: Arc<Mutex<History>>,
@@ -199,6 +203,8 @@ impl Poller {
             if let Some(is_required) = tls::is_required(&seen) {
                 self.requires_tls.send_replace(Some(is_required));
             }
+            self.unavailable
+                .send_replace(seen.unavailable_namespaces.clone());
             if let Ok(round) = self.listed.try_recv() {
                 self.tracker.note_losing(round.losing);
                 self.tracker.with_quota = round.with_quota;

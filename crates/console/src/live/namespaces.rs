@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ticketrail_client::proto::{Exchange, ListSchedulesRequest, Namespace};
 use ticketrail_client::{Client, Reason, Result};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
 use super::needs::{Need, SCHEDULES_NAMED_MAX, Snooze, of_schedules};
@@ -26,10 +26,15 @@ pub(super) struct Round {
 }
 
 /// Sends the result of each round until the receiver is dropped. `again` ends a pause early.
-pub(super) async fn keep_listing(client: &Client, rounds: &mpsc::Sender<Round>, again: &Notify) {
+pub(super) async fn keep_listing(
+    client: &Client,
+    to_skip: &watch::Receiver<Vec<String>>,
+    rounds: &mpsc::Sender<Round>,
+    again: &Notify,
+) {
     loop {
         let began = Instant::now();
-        let pause = match round(client).await {
+        let pause = match round(client, to_skip).await {
             Ok(round) => {
                 let took = began.elapsed();
                 if rounds.send(round).await.is_err() {
@@ -44,8 +49,9 @@ pub(super) async fn keep_listing(client: &Client, rounds: &mpsc::Sender<Round>, 
     }
 }
 
-async fn round(client: &Client) -> Result<Round> {
+async fn round(client: &Client, to_skip: &watch::Receiver<Vec<String>>) -> Result<Round> {
     let mut namespaces = client.list_namespaces().await?;
+    namespaces.retain(|one| !to_skip.borrow().contains(&one.name));
     let losing = losing(client, &namespaces).await?;
     let of_schedules = failing_schedules(client, &namespaces).await?;
     namespaces.retain(|one| one.quota.is_some());

@@ -1,6 +1,7 @@
 //! The queues and groups between polls: what is remembered of each, and which of them have changed.
 
 use std::collections::HashMap;
+use std::mem::take;
 
 use ticketrail_views::overview::{Overview, QueueRow};
 
@@ -47,21 +48,22 @@ impl Rows {
     /// Records a poll made `passed_ms` after the previous one. Returns (all queues, all groups, the changes since that poll).
     pub(super) fn note(
         &mut self,
-        seen: Overview,
+        mut seen: Overview,
         at: u64,
         passed_ms: u64,
     ) -> (Vec<Queue>, Vec<Queue>, Changed) {
-        let mut before = std::mem::take(self);
+        let mut before = take(self);
         let (mut queues, mut groups, mut changed) = (Vec::new(), Vec::new(), Changed::default());
+        let (queue_rows, group_rows) = (take(&mut seen.queues), take(&mut seen.groups));
         // After a failed poll the rows are stale. Treating them as fresh would make the workers look stuck.
-        let is_fresh = seen.queues_error.is_none();
+        let is_fresh = |row: &QueueRow| seen.is_current(&row.namespace);
         let watched_ms =
             |known: &Option<Queue>| known.as_ref().map_or(0, |_| passed_ms.min(PASSED_MS_MAX));
 
-        let streams = seen.queues.iter().filter(|row| row.stream.is_some());
+        let streams = queue_rows.iter().filter(|row| row.stream.is_some());
         let name = |row: &QueueRow| (row.namespace.clone(), row.name.clone());
         let streams: HashMap<_, _> = streams.map(|row| (name(row), row)).collect();
-        for row in seen.groups {
+        for row in group_rows {
             let Some(&stream) = streams.get(&name(&row.row)) else {
                 continue;
             };
@@ -70,7 +72,7 @@ impl Rows {
             let mut memory = memory.unwrap_or_default();
             let needs = match &known {
                 _ if is_played(&stream.namespace, &stream.labels) => Vec::new(),
-                Some(known) if !is_fresh => known.needs.clone(),
+                Some(known) if !is_fresh(stream) => known.needs.clone(),
                 _ => memory.note(&row, stream, at, watched_ms(&known)),
             };
             let group = Queue::of_group(row, stream, needs, at, passed_ms, known.as_ref());
@@ -81,19 +83,15 @@ impl Rows {
             self.groups.insert(group.id, (group, memory));
         }
 
-        let free_bytes = seen
-            .nodes
-            .iter()
-            .filter_map(|node| node.disk_free_bytes)
-            .min();
-        for row in seen.queues {
+        for row in queue_rows {
             let (known, memory) = before.queues.remove(&row.incarnation).unzip();
             let memory = memory.or_else(|| before.recorded_queues.remove(&row.incarnation));
             let (mut of_queue, mut of_stream, mut of_delays) = memory.unwrap_or_default();
             let needs = match &known {
                 _ if is_played(&row.namespace, &row.labels) => Vec::new(),
-                Some(known) if !is_fresh => known.needs.clone(),
+                Some(known) if !is_fresh(&row) => known.needs.clone(),
                 _ if row.stream.is_some() => {
+                    let free_bytes = least_free_bytes(&seen, &row.namespace);
                     let fills_disk = of_stream.note(&row, free_bytes, at).into_iter();
                     fills_disk.chain(of_delays.note(&row, at)).collect()
                 }
@@ -112,4 +110,12 @@ impl Rows {
         changed.gone.extend(before.groups.into_keys());
         (queues, groups, changed)
     }
+}
+
+/// The free space of the fullest node that stores this namespace.
+fn least_free_bytes(seen: &Overview, namespace: &str) -> Option<u64> {
+    let mut shards = seen.shards.iter();
+    let shard = shards.find(|it| it.namespaces.iter().any(|name| name == namespace));
+    let nodes = seen.nodes_of(shard.map_or("", |it| &it.name));
+    nodes.filter_map(|node| node.disk_free_bytes).min()
 }

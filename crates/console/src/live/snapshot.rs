@@ -7,7 +7,7 @@ use serde_json::json;
 use ticketrail_client::proto::{Exchange, Namespace};
 use ticketrail_views::json::hex;
 use ticketrail_views::json::node::role;
-use ticketrail_views::overview::{NodeRow, NodeState, Overview};
+use ticketrail_views::overview::{NodeRow, NodeState, Overview, node_name};
 
 use super::archive::Archive;
 use super::needs::{Losses, Need, Needs, of_archive, of_nodes, of_quotas, of_tls};
@@ -41,7 +41,13 @@ pub(super) struct Cluster {
     id: String,
     pub(super) leader: Option<u64>,
     pub(super) term: u64,
+    /// Absent if the cluster has only one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    shards: Vec<Shard>,
     pub(super) nodes: Vec<Node>,
+    /// The namespaces whose shard does not answer. Their queues are from an earlier poll.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unavailable_namespaces: Vec<String>,
     /// Why the last poll failed. The data shown is then from an earlier poll.
     pub(super) error: Option<String>,
     /// Whether the cluster has more queues than a poll fetches.
@@ -53,8 +59,17 @@ pub(super) struct Cluster {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
+struct Shard {
+    name: String,
+    leader: Option<u64>,
+    term: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
 pub(super) struct Node {
     pub(super) id: u64,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    shard: String,
     role: Option<&'static str>,
     pub(super) up: bool,
     /// A remark on the node's condition, if there is anything to note.
@@ -194,34 +209,64 @@ impl Cluster {
         let event = |kind, text| NodeEvent { at, kind, text };
         let mut events = Vec::new();
         for node in &later.nodes {
-            let known = self.nodes.iter().find(|known| known.id == node.id);
+            let known = self
+                .nodes
+                .iter()
+                .find(|it| (&it.shard, it.id) == (&node.shard, node.id));
             let (kind, words) = match known.map(|known| (known.up, node.up)) {
                 Some((true, false)) => ("down", "does not answer"),
                 Some((false, true)) => ("up", "is back"),
                 _ => continue,
             };
-            events.push(event(kind, format!("node {} {words}", node.id)));
+            let name = node_name(&node.shard, node.id);
+            events.push(event(kind, format!("{name} {words}")));
         }
-        let is_known = !self.nodes.is_empty();
-        match later.leader {
-            Some(leader) if is_known && (self.leader, self.term) != (Some(leader), later.term) => {
-                let text = format!("node {leader} is the leader in term {}", later.term);
-                events.push(event("leader", text));
+        let before = self.leaders();
+        for Shard { name, leader, term } in later.leaders() {
+            let known = before.iter().find(|it| it.name == name);
+            let Some(known) = known.filter(|_| !self.nodes.is_empty()) else {
+                continue;
+            };
+            match leader {
+                Some(id) if (known.leader, known.term) != (leader, term) => {
+                    let text = format!("{} is the leader in term {term}", node_name(&name, id));
+                    events.push(event("leader", text));
+                }
+                None if known.leader.is_some() => events.push(match name.as_str() {
+                    "" => event("lost", "the cluster has no leader".to_owned()),
+                    name => event("lost", format!("shard {name} has no leader")),
+                }),
+                _ => {}
             }
-            None if self.leader.is_some() => {
-                events.push(event("lost", "the cluster has no leader".to_owned()));
-            }
-            _ => {}
         }
         events
+    }
+
+    /// The shards; or the whole cluster as one without a name.
+    fn leaders(&self) -> Vec<Shard> {
+        match self.shards.is_empty() {
+            true => vec![Shard {
+                name: String::new(),
+                leader: self.leader,
+                term: self.term,
+            }],
+            false => self.shards.clone(),
+        }
     }
 }
 
 fn cluster(seen: &Overview, at: u64) -> Cluster {
+    let shards = seen.shards.iter().map(|it| Shard {
+        name: it.name.clone(),
+        leader: it.leader_node_id,
+        term: it.term,
+    });
     Cluster {
         id: hex(&seen.cluster_id),
         leader: seen.leader_node_id,
         term: seen.term,
+        shards: shards.collect(),
+        unavailable_namespaces: seen.unavailable_namespaces.clone(),
         nodes: seen.nodes.iter().map(|row| node(row, at)).collect(),
         error: seen.error().map(|error| error.message().to_owned()),
         more_queues: seen.more_queues,
@@ -243,6 +288,7 @@ fn node(row: &NodeRow, at: u64) -> Node {
     };
     Node {
         id: row.node_id,
+        shard: row.shard.clone(),
         role: row.role.map(role),
         up: row.state.is_up(),
         remark,

@@ -71,7 +71,7 @@ impl State {
     ) -> Result<ArchiveRow, Rejection> {
         let has_url = (1..=ARCHIVE_URL_BYTES_MAX).contains(&settings.url.len());
         check(has_url, "url", "be 1 to 512 bytes")?;
-        require(self.last_archive().is_none_or(|last| last.id != id) && !self.has_shards())?;
+        require(self.last_archive().is_none_or(|last| last.id != id))?;
         Ok(ArchiveRow {
             id,
             settings: settings.clone(),

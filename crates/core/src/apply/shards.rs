@@ -22,6 +22,7 @@ impl State {
             ChangeCatalog::Place(command) => self.place(command)?,
             ChangeCatalog::Release(placed) => self.release(placed),
             ChangeCatalog::Copy(copy) => self.copy_catalog(copy).map(|()| false)?,
+            ChangeCatalog::Attach(shard) => self.attach_shard(shard)?,
         };
         if has_changed {
             self.catalog.note_change();
@@ -48,9 +49,8 @@ impl State {
         }
     }
 
-    fn add_shard(&mut self, new: &Shard) -> Result<bool, Rejection> {
-        check_name("shard", &new.name)?;
-        let mut row = self.catalog().cloned().unwrap_or_else(|| CatalogRow {
+    fn catalog_or_first(&self) -> CatalogRow {
+        self.catalog().cloned().unwrap_or_else(|| CatalogRow {
             shards: vec![Shard {
                 name: MAIN.into(),
                 cluster_id: self.cluster_id().unwrap_or_default(),
@@ -58,16 +58,18 @@ impl State {
                 ..Shard::default()
             }],
             ..CatalogRow::default()
-        });
+        })
+    }
+
+    fn add_shard(&mut self, new: &Shard) -> Result<bool, Rejection> {
+        check_name("shard", &new.name)?;
+        let mut row = self.catalog_or_first();
         let clashes = |it: &&Shard| it.name == new.name || it.cluster_id == new.cluster_id;
         if let Some(there) = row.shards.iter().find(clashes) {
-            let is_same = (&there.name, there.cluster_id, there.hash_seed)
-                == (&new.name, new.cluster_id, new.hash_seed);
+            let is_same = there.name == new.name && there.is_same_group(new);
             check(is_same, "shard", "have a name and nodes of its own")?;
             return Ok(false);
         }
-        let must = "not be added while the cluster has an archive";
-        check(self.archive().is_none(), "shard", must)?;
         let (count, max) = (row.last_shard.0 as usize + 1, ShardId::LAST.0 as usize + 1);
         check_cap("shards", count, max)?;
         row.last_shard.0 += 1;
@@ -75,6 +77,28 @@ impl State {
             id: row.last_shard,
             ..new.clone()
         });
+        self.catalog.row.insert((), row);
+        Ok(true)
+    }
+
+    fn attach_shard(&mut self, back: &Shard) -> Result<bool, Rejection> {
+        check_name("shard", &back.name)?;
+        let mut row = self.catalog_or_first();
+        let fits = |it: &Shard| match it.id == back.id {
+            true => it.name == back.name,
+            false => it.name != back.name && it.cluster_id != back.cluster_id,
+        };
+        let has_number = back.id != ShardId::MAIN && back.id <= ShardId::LAST;
+        let must = "have a name, a number and nodes that no other shard has";
+        check(has_number && row.shards.iter().all(fits), "shard", must)?;
+        let is_known = |it: &Shard| it.is_same_group(back) && it.nodes_index >= back.nodes_index;
+        if row.shard(back.id).is_some_and(is_known) {
+            return Ok(false);
+        }
+        row.shards.retain(|it| it.id != back.id);
+        row.shards.push(back.clone());
+        row.shards.sort_by_key(|it| it.id);
+        row.last_shard = row.last_shard.max(back.id);
         self.catalog.row.insert((), row);
         Ok(true)
     }

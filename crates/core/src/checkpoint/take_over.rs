@@ -21,6 +21,7 @@ impl State {
     /// Turns the state from another cluster's backup into the first state of `cluster_id`. Queues, messages, producers and clocks stay.
     ///
     /// * Node ids are free again, and sessions end.
+    /// * The catalog forgets the nodes of all shards, until they are attached again.
     /// * Groups lose their members, which must join again and so go back to the restored positions.
     /// * Transactions are aborted and their ids forgotten, since their producers may have gone on in the other cluster.
     /// * A new epoch begins, and the other cluster becomes an [`Ancestor`].
@@ -55,8 +56,14 @@ impl State {
         let ids = ids.checked_add(limits::MESSAGE_ID_GAP);
         self.next_message_id.0 = ids.ok_or_else(|| halt("there are no message ids left"))?;
         self.meta_dirty = true;
-        // Only a cluster with one shard has backups, but its catalog would keep the old id.
-        self.catalog.row.clear();
+        if let Some(row) = self.catalog.row.get_mut(&()) {
+            for shard in &mut row.shards {
+                (shard.nodes, shard.nodes_index) = (Vec::new(), 0);
+                if shard.id == row.own {
+                    (shard.cluster_id, shard.hash_seed) = (cluster_id, hash_seed);
+                }
+            }
+        }
         let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
         for node in nodes {
             self.nodes.remove(&node);

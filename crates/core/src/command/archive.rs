@@ -20,7 +20,7 @@ pub struct ChangeArchive {
 /// The steps of [`ChangeArchive`]. Where the mode changes, `mode_index` and `mode_since` are set, and `complete_nodes` is emptied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ArchiveStep {
-    /// Begins an archive, if there is none or it is `Off`; its id must then be another than the last one's, and the cluster have one shard. Otherwise it needs the same
+    /// Begins an archive, if there is none or it is `Off`; its id must then be another than the last one's. Otherwise it needs the same
     /// URL, replaces the settings, and sets the mode to `On`. A URL has 1 to [`crate::limits::ARCHIVE_URL_BYTES_MAX`] bytes.
     Enable(ArchiveSettings),
     /// Sets the mode to `Disabling`, and retires the pending upload.

@@ -18,8 +18,8 @@ use crate::data::user::UserRow;
 /// gets `InvalidField` with the field `placement` if the namespace is missing and `main` has placed it, or if this is not `main`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ChangeCatalog {
-    /// Adds a shard under the next number, whatever its `id` says. Its name and its cluster id must be new, and the cluster must have no
-    /// archive. The first one begins the catalog, in which `main` has no nodes yet. `TooMany` after [`ShardId::LAST`].
+    /// Adds a shard under the next number, whatever its `id` says. Its name and its cluster id must be new.
+    /// The first one begins the catalog, in which `main` has no nodes yet. `TooMany` after [`ShardId::LAST`].
     Add(Shard),
     /// Removes a shard other than `main`, which must own no namespace.
     Remove(ShardId),
@@ -31,6 +31,9 @@ pub enum ChangeCatalog {
     Release(Placed),
     /// Brings the copy of another shard closer to `main`'s catalog.
     Copy(CopyCatalog),
+    /// After a restore: gives a shard its own number again, from 1 to [`ShardId::LAST`], in place of the group that has it and the same name.
+    /// No other shard may have its name or its cluster id. The placements stay.
+    Attach(Shard),
 }
 
 /// See [`ChangeCatalog::SetNodes`].

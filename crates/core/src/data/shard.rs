@@ -8,6 +8,16 @@ use crate::data::id::NodeId;
 /// The name of the first shard, which owns the users and decides where each namespace is.
 pub const MAIN: &str = "main";
 
+/// Whether a shard may have this name, which is also used for a folder, in metadata and in metrics.
+#[must_use]
+pub fn is_shard_name(name: &str) -> bool {
+    let is_allowed = |it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
+    (1..=63).contains(&name.len()) && name.bytes().all(is_allowed)
+}
+
+/// The rule of [`is_shard_name`], for errors.
+pub const SHARD_NAME: &str = "1 to 63 lowercase letters, digits, `-` or `_`";
+
 /// The number of a shard. It is never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardId(pub u32);
@@ -43,10 +53,18 @@ pub struct Shard {
     pub cluster_id: u128,
     /// The seed of that bootstrap. Nodes that have all lost their disks get the same id again, but another seed.
     pub hash_seed: u64,
-    /// Its members.
+    /// Its members. A restore forgets them, so that a restored group never contacts those of the backup's time.
     pub nodes: Vec<ShardNode>,
     /// The index in its log at which it had these members.
     pub nodes_index: u64,
+}
+
+impl Shard {
+    /// Whether both have the same log. A restore begins another one.
+    #[must_use]
+    pub fn is_same_group(&self, other: &Self) -> bool {
+        (self.cluster_id, self.hash_seed) == (other.cluster_id, other.hash_seed)
+    }
 }
 
 /// A member of a shard.

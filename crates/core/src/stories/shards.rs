@@ -176,3 +176,34 @@ fn users_change_only_by_a_copy_and_one_displaces_its_namesake() {
         "shard"
     );
 }
+
+#[test]
+fn a_restored_shard_knows_no_nodes_and_takes_the_place_of_the_old_one() {
+    let (mut main, mut events) = cluster();
+    main.run(place(EVENTS));
+    let mut shards = main.state.catalog().unwrap().shards.clone();
+    shards[0].nodes.push(Default::default());
+    let with_nodes = CopyCatalog {
+        shards,
+        ..Default::default()
+    };
+    copy(&mut events, with_nodes);
+    events.state.take_over(77, 5).unwrap();
+    let restored = State::restore(events.state.rows()).unwrap();
+    let known = restored.catalog().unwrap();
+    assert!(known.shards.iter().all(|it| it.nodes.is_empty()));
+
+    let back = known.shard(EVENTS).unwrap().clone();
+    let as_jobs = Shard {
+        id: ShardId(2),
+        ..back.clone()
+    };
+    assert_eq!(
+        field(main.refused(change(ChangeCatalog::Attach(as_jobs)))),
+        "shard"
+    );
+    main.run(change(ChangeCatalog::Attach(back)));
+    let now = main.state.catalog().unwrap().shard(EVENTS).unwrap();
+    assert_eq!((now.cluster_id, now.hash_seed), (77, 5));
+    assert_eq!(placed(&main).placement.shard, EVENTS);
+}

@@ -315,7 +315,7 @@ async fn interrupted(
     tokio::select! {
         () = gateway.stopping.ends() => gateway.shutting_down().into(),
         () = gateway.quorum_loss.begins() => of_node("this node cannot commit; connect to another one"),
-        () = connection.closed_by_operator() => of_node("an operator has closed this connection"),
+        why = connection.closed_by_node() => of_node(why),
         () = connection.login.home_changed() => of_node("the user's home namespace has changed; connect again"),
     }
 }

@@ -115,6 +115,10 @@ impl Connection {
 
     /// Ends the connection here if another shard has the namespace of its last login.
     pub(super) async fn route(&mut self) -> Result<Served, Refusal> {
+        if self.port.connection.login.last_caller().is_none() {
+            // A client may have only a certificate, whose user has a home. The owner tells it of a refusal.
+            drop(authenticate(&self.port, &Connect::default()).await);
+        }
         let caller = self.port.connection.login.last_caller();
         let port = caller.map_or_else(|| self.port.clone(), |it| self.port.for_caller(&it));
         let served = self.socket.hand_over(&port).await?;

@@ -13,7 +13,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{Admission, Budget, BufferShare, Share};
 use ticketrail_proto::error::{Problem, Reason};
-use tokio::io::{AsyncReadExt as _, AsyncWrite as _};
+use ticketrail_proto::v1::Refusal;
+use tokio::io::{AsyncReadExt as _, AsyncWrite as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
 use super::Socket;
@@ -22,6 +23,7 @@ use crate::limits::{
     REPLAY_BYTES_MAX,
 };
 use crate::listen::Connection;
+use crate::listen::tunnel::framed;
 use crate::runtime::Stall;
 
 /// The reading half of a connection.
@@ -180,15 +182,26 @@ impl Reader {
         Some(share)
     }
 
-    /// Ends the recording of a connection, or its replay. Returns all that has arrived, unless that was too much.
+    /// On the owner of a relayed client, at its first use of a namespace: tells the relay that the answers from here on are for the client.
+    pub(crate) async fn end_replay(&mut self, namespace: &str) -> Result<(), Problem> {
+        if self.socket.lock().end_replay(namespace)? {
+            // The next read notices a broken tunnel.
+            drop(self.socket.write_all(&framed(&Refusal::default())).await);
+            drop(self.socket.flush().await);
+        }
+        Ok(())
+    }
+
+    /// Ends the recording of a connection, or gives up its replay. Returns all that has arrived, unless that was too much.
     pub fn take_recording(&mut self) -> Option<Bytes> {
-        self.socket.lock().end_replay();
+        self.socket.lock().give_up_replay();
         self.recorded.take().map(|(all, _)| all.freeze())
     }
 
     /// Gives the socket to a relay. To the protocol, the client has then left.
     pub(crate) fn give_up(&mut self) -> Socket {
         self.is_relayed = true;
+        self.socket.lock().unlist();
         self.forget_requests();
         self.socket.clone()
     }

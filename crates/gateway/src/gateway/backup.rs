@@ -27,7 +27,6 @@ impl Gateway {
             .caller()
             .require(Right::Backup, Resource::CLUSTER)
             .await?;
-        self.broker.check_one_shard("backups")?;
         self.check_serving()?;
         self.check_quorum()?;
         let slot = Arc::clone(&self.backups).try_acquire_owned();

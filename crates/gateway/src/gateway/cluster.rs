@@ -7,7 +7,10 @@ use ticketrail_broker::{
 };
 use ticketrail_core::{CapView, NodeId, State, TlsPolicy, WallTime};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::peer::{ConnectionQuery, ConnectionReport};
+use ticketrail_proto::peer::ask_shard_request::Question;
+use ticketrail_proto::peer::{
+    AskShardRequest, AskShardResponse, ConnectionQuery, ConnectionReport,
+};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
@@ -15,6 +18,7 @@ use super::Gateway;
 use crate::cluster::ValidMemberChange;
 use crate::limits;
 use crate::listen::Connection;
+use crate::tls::Protection;
 
 /// What the nodes have reported about their workers.
 pub struct WorkerReports {
@@ -82,7 +86,25 @@ impl Gateway {
         self.control.change_members(broker, change, deadline).await
     }
 
-    /// Commits a TLS policy on behalf of an administrator. Returns whether the policy changed, or was set for the first time.
+    /// Answers a node of another shard.
+    ///
+    /// # Errors
+    /// The question is for another group; no leader in time; the answer is no.
+    pub async fn answer_shard(&self, asked: AskShardRequest) -> Result<AskShardResponse, Problem> {
+        let policy = match asked.question {
+            Some(Question::CheckTls(true)) => Some(TlsPolicy::Require),
+            Some(Question::CheckTls(false)) => Some(TlsPolicy::RequireForClients),
+            _ => None,
+        };
+        let answer = self.broker.answer_shard(asked).await?;
+        if let Some(policy) = policy {
+            // The asker has checked its caller's connection.
+            (self.control.check_tls_policy(policy, Protection::Tls)).await?;
+        }
+        Ok(answer)
+    }
+
+    /// Commits a TLS policy in all shards, on behalf of an administrator. Returns whether the policy changed, or was set for the first time.
     pub async fn set_tls_policy(
         &self,
         broker: &AuthorizedBroker,

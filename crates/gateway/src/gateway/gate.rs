@@ -1,5 +1,7 @@
 //! Admission: the checks that every call of every protocol must pass.
 
+use std::sync::atomic::Ordering;
+
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{
@@ -211,7 +213,8 @@ impl Gateway {
             // Leave these rare calls to the slow path, which records when `anonymous` makes them.
             Need::AdminOrNode | Need::Here(_) | Need::Cluster(_) => false,
         };
-        (passes && self.broker.has_fresh_users()).then_some(caller)
+        let is_early = connection.relaying.is_early.load(Ordering::Relaxed);
+        (passes && !is_early && self.broker.has_fresh_users()).then_some(caller)
     }
 
     /// `log_in`, boxed. Boxing keeps the future of every call small, and keeps each protocol crate from compiling the login again.
@@ -231,13 +234,15 @@ impl Gateway {
         let is_no_user = login.source().is_admin_socket() || login.node(call.presented).is_some();
         if !need.is_about_this_node() && !is_no_user {
             self.learn_users(deadline).await?;
+            self.close_if_early(connection)?;
         }
         // A client without a name may still tell one after its login.
         let program = connection.client.as_ref().map(|client| client.program());
         if let Some(program) = program.filter(|program| !program.is_empty()) {
             login.source().introduce(&program);
         }
-        let caller = login.caller(&self.broker, call.presented, deadline).await?;
+        let caller = login.caller(&self.broker, call.presented, deadline).await;
+        let caller = caller.inspect_err(|it| connection.relaying.note_failed_login(it))?;
         if let Some(client) = &connection.client {
             client.logged_in(caller.name());
         }

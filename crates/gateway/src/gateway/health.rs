@@ -25,6 +25,11 @@ impl Gateway {
         self.readiness.subscribe()
     }
 
+    /// Whether this node reaches a quorum. Unlike [`Self::health`], this ignores a stop, during which accepted calls still finish.
+    pub fn reaches_quorum(&self) -> bool {
+        self.readiness.borrow().serving || self.broker.health().serving
+    }
+
     /// Monitors this node's health until it stops. Signals streams and calls once the quorum has been lost for `QUORUM_LOST_AFTER`.
     pub(crate) async fn watch_health(&self) {
         let mut leadership = self.broker.leadership();

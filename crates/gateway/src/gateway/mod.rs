@@ -88,6 +88,7 @@ pub struct Gateway {
     /// Set once the ports are served.
     pub(crate) tunnel_ports: OnceLock<relay::TunnelPorts>,
     tunnels_opened: AtomicUsize,
+    tunnel_turns: relay::TunnelTurns,
 }
 
 impl Gateway {
@@ -111,6 +112,7 @@ impl Gateway {
             backups: Arc::new(Semaphore::new(limits::BACKUPS_MAX)),
             tunnel_ports: OnceLock::new(),
             tunnels_opened: AtomicUsize::new(parts.node_id.0 as usize),
+            tunnel_turns: relay::TunnelTurns::default(),
         })
     }
 

@@ -59,7 +59,7 @@ pub(super) struct Guarded {
     pub(super) anonymous_names: Option<Arc<[String]>>,
     _slot: Holding,
     _counted: metrics::OpenConnection,
-    _connected: Option<OpenClient>,
+    listed: Option<OpenClient>,
 }
 
 impl Guarded {
@@ -101,7 +101,7 @@ impl Guarded {
             anonymous_names: None,
             _slot: slot,
             _counted: config.counts.accept(),
-            _connected: None,
+            listed: None,
         };
         guarded.follow_rules(config, kill);
         Some(guarded)
@@ -122,6 +122,11 @@ impl Guarded {
         self.follow_rules(config, kill);
     }
 
+    /// Takes it out of this node's list of clients, since the shard that serves it lists it.
+    pub(super) fn unlist(&mut self) {
+        self.listed = None;
+    }
+
     fn follow_rules(&mut self, config: &ListenerConfig, kill: CancellationToken) {
         let Some(rules) = &config.clients else {
             return;
@@ -129,7 +134,7 @@ impl Guarded {
         let (client, connected) = rules
             .list
             .connected(self.opening.protocol, self.from.address);
-        (self.client, self._connected) = (Some(client), Some(connected));
+        (self.client, self.listed) = (Some(client), Some(connected));
         self._file = Some(rules.files.register(self.stream.as_raw_fd(), kill));
         self.admission = Some(Arc::clone(&rules.admission));
         let names = || Arc::clone(&rules.anonymous_names);

@@ -12,6 +12,7 @@ mod turn_away;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::stream::{self, BoxStream, StreamExt};
 use ticketrail_broker::{Admission, Bound, Cap, ClientInfo, Holder, Holding, PublishBudget};
@@ -31,7 +32,7 @@ use crate::metrics::Connections;
 use crate::tls::{Encryption, Protection};
 
 pub use admin_socket::AdminSocket;
-pub use opening::{Accepted, Dismissal, Opening, PIPELINE_FIRST_BYTE, SlowReaders};
+pub use opening::{Accepted, Dismissal, Opening, PIPELINE_FIRST_BYTE, SecondGoodbye, SlowReaders};
 pub use proxy::Proxies;
 pub use ticketrail_tls::{ClientProtocol, Coalescing};
 pub use tunnel::RelayedBody;
@@ -59,11 +60,15 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Resolves when an operator closes this connection.
-    pub async fn closed_by_operator(&self) {
+    /// Resolves when the node closes this connection, usually for an operator. Returns the reason for its client.
+    pub async fn closed_by_node(&self) -> &'static str {
         match &self.client {
             Some(client) => client.close.cancelled().await,
             None => std::future::pending().await,
+        }
+        match self.relaying.is_early.load(Ordering::Relaxed) {
+            true => tunnel::BEGAN_EARLY,
+            false => "an operator has closed this connection",
         }
     }
 

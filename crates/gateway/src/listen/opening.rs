@@ -10,21 +10,23 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::stream::{self, BoxStream, StreamExt};
 use ticketrail_broker::Source;
+use ticketrail_proto::error::Problem;
 use ticketrail_tls::{
     Certificates, ClientProtocol, HandshakeError, NodeProtocol, ShownCertificate, Stream,
     begins_with_tls, without_clock,
 };
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, Interest, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, Interest, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
+use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, Sleep, sleep, timeout_at};
 use tokio_util::either::Either;
 
 use super::files::ListenerKind;
 use super::guarded::Guarded;
 use super::proxy::StrayHeader;
-use super::tunnel::Relaying;
+use super::tunnel::{Relaying, framed};
 use super::{Connection, Incoming, ListenerConfig};
 use crate::access::Login;
 use crate::limits;
@@ -51,10 +53,19 @@ pub struct Opening {
     pub greeting_wait: Duration,
     /// Encodes the reason for a client that is turned away.
     pub goodbye: fn(&str) -> Vec<u8>,
+    /// That of the second protocol, if two share the port.
+    pub second_goodbye: Option<SecondGoodbye>,
     /// When a client that does not read is closed.
     pub slow_readers: SlowReaders,
     /// How a connection ends when an operator closes it, or its login is revoked.
     pub dismissal: Dismissal,
+}
+
+/// What a [`SharedPort`](crate::SharedPort) tells the clients of its second protocol when it turns them away.
+#[derive(Clone, Copy, Debug)]
+pub struct SecondGoodbye {
+    pub(crate) is_second: fn(&[u8]) -> bool,
+    pub(crate) goodbye: fn(&str) -> Vec<u8>,
 }
 
 /// Which memory a client holds while it does not read. It is closed after seconds if that memory is short.
@@ -77,7 +88,7 @@ pub enum Dismissal {
     Silent,
     /// Reads fail, but a revoked login only stops counting as its user's, since the connection may carry the calls of others.
     Multiplexed,
-    /// The protocol watches its caller and [`Connection::closed_by_operator`], tells its client why, and closes.
+    /// The protocol watches its caller and [`Connection::closed_by_node`], tells its client why, and closes.
     Announced,
 }
 
@@ -92,6 +103,7 @@ impl Opening {
             greeting_bytes: 0,
             greeting_wait: limits::HANDSHAKE_WAIT_MAX,
             goodbye: |_| Vec::new(),
+            second_goodbye: None,
             slow_readers: SlowReaders::Unwatched,
             dismissal: Dismissal::Silent,
         }
@@ -115,9 +127,16 @@ pub struct Accepted {
     stray_header: Option<StrayHeader>,
     connection: Arc<Connection>,
     is_pipeline: bool,
-    /// Set during a replay, which must end by then.
-    muted_until: Option<Pin<Box<Sleep>>>,
+    muted: Option<Muted>,
     _admin_slot: Option<OwnedSemaphorePermit>,
+}
+
+/// Why a relayed client gets none of the protocol's answers.
+enum Muted {
+    /// During its replay, which must end by then.
+    Until(Pin<Box<Sleep>>),
+    /// The replay has failed, and the relay tells the client why.
+    ForEver,
 }
 
 struct Greeting {
@@ -242,13 +261,13 @@ async fn dismissed(connection: Arc<Connection>, dismissal: Dismissal) {
     };
     tokio::select! {
         biased;
-        () = connection.closed_by_operator() => {}
+        _ = connection.closed_by_node() => {}
         () = revoked => {}
         () = connection.login.home_changed(), if dismissal == Dismissal::Silent => {}
     }
 }
 
-/// Performs the TLS handshake. Returns the encrypted stream, and whether it is another node's pipeline connection.
+/// Performs the TLS handshake. Returns the encrypted stream, and whether it is another node's pipeline or tunnel.
 async fn handshake(
     guarded: Guarded,
     kind: ListenerKind,
@@ -257,7 +276,7 @@ async fn handshake(
 ) -> Result<(Stream<Guarded>, bool), HandshakeError> {
     if kind == ListenerKind::Peer {
         let (stream, protocol) = certificates.accept_node(guarded).await?;
-        return Ok((stream, protocol == NodeProtocol::Pipeline));
+        return Ok((stream, protocol != NodeProtocol::Calls));
     }
     Ok((certificates.accept_client(guarded, protocol).await?, false))
 }
@@ -328,7 +347,7 @@ impl Accepted {
             stray_header: connection.client.as_ref().map(|_| StrayHeader::default()),
             connection,
             is_pipeline: false,
-            muted_until: None,
+            muted: None,
             _admin_slot: None,
         }
     }
@@ -338,6 +357,10 @@ impl Accepted {
             Either::Left(stream) => Some(stream.get_mut()),
             Either::Right(_) => None,
         }
+    }
+
+    pub(crate) fn unlist(&mut self) {
+        self.guarded().into_iter().for_each(Guarded::unlist);
     }
 
     /// Gives a tunnel the connection of its client.
@@ -356,12 +379,39 @@ impl Accepted {
     /// Lets the protocol read what its client has sent to a relay. The relay has answered that, so until [`Self::end_replay`], all that
     /// is written is dropped, and nothing further is read.
     pub(crate) fn replay(&mut self, sent: Bytes) {
-        self.muted_until = (!sent.is_empty()).then(|| Box::pin(sleep(limits::HANDSHAKE_WAIT_MAX)));
+        let deadline = || Muted::Until(Box::pin(sleep(limits::HANDSHAKE_WAIT_MAX)));
+        self.muted = (!sent.is_empty()).then(deadline);
         self.peeked = sent;
     }
 
-    pub(crate) fn end_replay(&mut self) {
-        self.muted_until = None;
+    /// Returns whether there was a replay. Fails if that has led elsewhere than on the relay.
+    pub(crate) fn end_replay(&mut self, namespace: &str) -> Result<bool, Problem> {
+        match self.muted {
+            None => Ok(false),
+            Some(Muted::Until(_)) if !self.connection.has_strayed(namespace) => {
+                self.muted = None;
+                Ok(true)
+            }
+            Some(_) => {
+                self.give_up_replay();
+                Err(self.connection.relaying.refusal())
+            }
+        }
+    }
+
+    /// Tells the relay why its replay has failed, if there is one. To the protocol, the client has then left.
+    pub(crate) fn give_up_replay(&mut self) {
+        if !matches!(self.muted, Some(Muted::Until(_))) {
+            return;
+        }
+        (self.muted, self.peeked) = (Some(Muted::ForEver), Bytes::new());
+        let verdict = framed(&self.connection.relaying.refusal().into_refusal());
+        let telling = async {
+            self.stream.write_all(&verdict).await?;
+            self.stream.flush().await
+        };
+        // The socket's buffer is empty, so this need not wait.
+        drop(unconstrained(telling).now_or_never());
     }
 
     /// A connection to the admin socket.
@@ -377,7 +427,7 @@ impl Accepted {
             stray_header: None,
             connection: Arc::new(connection),
             is_pipeline: false,
-            muted_until: None,
+            muted: None,
             _admin_slot: Some(slot),
         }
     }
@@ -433,6 +483,7 @@ impl Accepted {
 
 impl Drop for Accepted {
     fn drop(&mut self) {
+        self.give_up_replay();
         self.connection.relaying.ended.cancel();
     }
 }
@@ -451,9 +502,13 @@ impl AsyncRead for Accepted {
             }
             return Poll::Ready(Ok(()));
         }
-        if let Some(deadline) = &mut self.muted_until {
-            let late = |()| Err(io::ErrorKind::TimedOut.into());
-            return deadline.as_mut().poll(cx).map(late);
+        match &mut self.muted {
+            None => {}
+            Some(Muted::Until(deadline)) => {
+                let late = |()| Err(io::ErrorKind::TimedOut.into());
+                return deadline.as_mut().poll(cx).map(late);
+            }
+            Some(Muted::ForEver) => return Poll::Ready(Ok(())),
         }
         if let Some(greeting) = &mut self.greeting
             && greeting.deadline.as_mut().poll(cx).is_ready()
@@ -487,7 +542,7 @@ impl AsyncWrite for Accepted {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        if self.muted_until.is_some() {
+        if self.muted.is_some() {
             return Poll::Ready(Ok(bytes.len()));
         }
         Pin::new(&mut self.stream).poll_write(cx, bytes)
@@ -498,7 +553,7 @@ impl AsyncWrite for Accepted {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        if self.muted_until.is_some() {
+        if self.muted.is_some() {
             return Poll::Ready(Ok(slices.iter().map(|it| it.len()).sum()));
         }
         Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
@@ -513,6 +568,7 @@ impl AsyncWrite for Accepted {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.give_up_replay();
         Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }

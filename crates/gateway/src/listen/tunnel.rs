@@ -7,8 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::client::conn::{http1, http2};
+use prost::Message;
 use ticketrail_broker::Holder;
 use ticketrail_core::shard::ShardId;
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::peer::{ClientCertificate, TunnelRequest};
 use ticketrail_tls::ShownCertificate;
 use tokio_util::sync::CancellationToken;
@@ -20,19 +22,26 @@ use crate::tls::{Party, Protection};
 /// The body of a request that is relayed.
 pub type RelayedBody = UnsyncBoxBody<Bytes, Box<dyn std::error::Error + Send + Sync>>;
 
+/// Why an early connection is closed.
+pub(crate) const BEGAN_EARLY: &str = "this node has just caught up with its cluster; connect again";
+
 /// A connection's part in relaying.
 #[derive(Debug, Default)]
 pub(crate) struct Relaying {
-    /// A node of another shard relays it to this one. It is never relayed again.
+    /// A node of another shard relays it to this one. It is never passed on again as a whole.
     pub(crate) is_relayed: bool,
     /// The cluster had shards when it began, so its first bytes are kept for a replay.
     pub(crate) is_recorded: AtomicBool,
+    /// It began before this node had caught up, and so the cluster may have shards although it is not recorded.
+    pub(crate) is_early: AtomicBool,
     pub(super) is_proxied: bool,
     pub(super) certificate: Option<ShownCertificate>,
     /// On a relay, that of its last challenge. On the owner, the one for its first.
     scram_nonce: Mutex<Option<String>>,
-    /// On the owner, until its replay ends: the namespace and the user to which that has led the relay.
-    expected: Mutex<Option<(String, u64)>>,
+    /// On the owner: the namespace and the user to which the replay has led the relay.
+    expected: (String, u64),
+    /// On the owner: why the last login has failed.
+    refusal: Mutex<Option<Problem>>,
     /// Cancelled before its protocol learns that the client is gone.
     pub(crate) ended: CancellationToken,
     /// For protocols on HTTP: its tunnels, each with a lock that is held while it opens.
@@ -62,6 +71,25 @@ impl Relaying {
             *kept = Some(nonce.clone());
         }
     }
+
+    pub(crate) fn note_failed_login(&self, problem: &Problem) {
+        if self.is_relayed {
+            *lock(&self.refusal) = Some(problem.clone());
+        }
+    }
+
+    /// Why a replay has not led where it has on the relay.
+    pub(super) fn refusal(&self) -> Problem {
+        let message = "the namespace's shard has refused this login; connect again";
+        let known = lock(&self.refusal).clone();
+        known.unwrap_or_else(|| Problem::new(Reason::NoLeader, message))
+    }
+}
+
+/// A message behind its length, as both ends of a tunnel send it.
+pub(crate) fn framed(message: &impl Message) -> Vec<u8> {
+    let length = message.encoded_len() as u32;
+    [&length.to_le_bytes()[..], &message.encode_to_vec()].concat()
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -75,10 +103,9 @@ impl Connection {
     }
 
     /// Whether a replay has led elsewhere than on the relay, as when a login has failed only here.
-    pub(crate) fn has_strayed(&self, namespace: &str) -> bool {
-        let mut expected = lock(&self.relaying.expected);
-        expected.take_if(|it| (&*it.0, it.1) == (namespace, self.user_id()));
-        expected.is_some()
+    pub(super) fn has_strayed(&self, namespace: &str) -> bool {
+        let expected = &self.relaying.expected;
+        (&*expected.0, expected.1) != (namespace, self.user_id())
     }
 
     fn user_id(&self) -> u64 {
@@ -148,7 +175,7 @@ impl Acceptor {
         let relaying = Relaying {
             is_relayed: true,
             scram_nonce: Mutex::new(nonce),
-            expected: Mutex::new(Some((request.namespace.clone(), request.user_id))),
+            expected: (request.namespace.clone(), request.user_id),
             ..Relaying::default()
         };
         tunnel.reopen(protection, shown, relaying);

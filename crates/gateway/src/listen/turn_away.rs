@@ -32,7 +32,7 @@ pub(super) fn turn_away(
     let Ok(permit) = Arc::clone(at_once).try_acquire_owned() else {
         return;
     };
-    let farewell = (opening.goodbye)(why);
+    let why = why.to_owned();
     let certificates = config.encryption.certificates(Party::Client).cloned();
     tokio::spawn(async move {
         let said = async {
@@ -41,7 +41,15 @@ pub(super) fn turn_away(
                 client.ok_or(io::ErrorKind::InvalidData)?;
             }
             let mut stream = opened(stream, certificates, opening.alpn).await?;
-            stream.write_all(&farewell).await?;
+            let mut goodbye = opening.goodbye;
+            if let Some(second) = opening.second_goodbye {
+                let mut greeting = vec![0; opening.greeting_bytes];
+                stream.read_exact(&mut greeting).await?;
+                if (second.is_second)(&greeting) {
+                    goodbye = second.goodbye;
+                }
+            }
+            stream.write_all(&goodbye(&why)).await?;
             stream.shutdown().await?;
             // Closing with unread input would discard the refusal.
             let mut unread = [0; 1_024];

@@ -23,7 +23,7 @@ use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Call, Gateway, Route};
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::{LEADER_METADATA, LEADER_QUIET};
+use ticketrail_proto::{LEADER_METADATA, LEADER_QUIET, SHARD_METADATA};
 use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::codegen::http::header::{AUTHORIZATION, USER_AGENT};
@@ -51,6 +51,7 @@ const ENCODING: &str = "grpc-encoding";
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 const NO_ENCODING: HeaderValue = HeaderValue::from_static("identity");
 const LEADER: HeaderName = HeaderName::from_static(LEADER_METADATA);
+const SHARD: HeaderName = HeaderName::from_static(SHARD_METADATA);
 const QUIET: HeaderValue = HeaderValue::from_static(LEADER_QUIET);
 const BUSY: HeaderValue = HeaderValue::from_static("busy");
 /// A request metadata key. If it is set to `1`, a node that is not the leader refuses the request instead of forwarding it.
@@ -189,8 +190,7 @@ where
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        if self.layer.gateway.has_shards()
-            && let Some(rule) = subject::rule_of(request.uri().path())
+        if let Some(rule) = subject::Rule::of(&request, self.layer.gateway.has_shards())
             && let Some(connection) = request.extensions().get::<Arc<Connection>>()
         {
             let (gateway, connection) = (Arc::clone(&self.layer.gateway), Arc::clone(connection));

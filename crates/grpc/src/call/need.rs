@@ -101,7 +101,7 @@ fn line(call: &str) -> Option<Need> {
         | "UserService/AddSecret"
         | "UserService/EndSecret" => Need::Rights,
         "UserService/WhoAmI" => Need::NoRight,
-        "ClusterService/GetCluster" | "ClusterService/WatchCluster" => Need::Status,
+        "ClusterService/GetCluster" | "ClusterService/WatchCluster" | "ClusterService/ListShards" => Need::Status,
         "ClusterService/AddNode" | "ClusterService/PromoteNode" => Need::AdminOrNode,
         "ClusterService/ListClients" => Need::Here(Right::Admin),
         "UserService/GetLoginActivity" => Need::Here(Right::Audit),
@@ -116,7 +116,6 @@ fn line(call: &str) -> Option<Need> {
         | "ClusterService/VerifyArchive"
         | "ClusterService/CreateShard"
         | "ClusterService/RemoveShard"
-        | "ClusterService/ListShards"
         | "ClusterService/PlaceNamespace"
         | "ClusterService/CloseConnection"
         | "ClusterService/ListCaps"

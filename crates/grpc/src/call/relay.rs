@@ -10,7 +10,7 @@ use futures::{FutureExt as _, StreamExt as _, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, BodyStream, Full, StreamBody};
 use prost::Message;
-use ticketrail_broker::CallKind;
+use ticketrail_broker::{CallKind, Subject};
 use ticketrail_core::shard::ShardId;
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::listen::Connection;
@@ -18,14 +18,14 @@ use ticketrail_proto::error::{Problem, without_nodes};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout_at};
 use tonic::body::Body;
-use tonic::codegen::http::header::CONTENT_TYPE;
+use tonic::codegen::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use tonic::codegen::http::request::Parts;
 use tonic::codegen::http::{HeaderMap, HeaderValue, Method, Request, Response, Version};
 use tonic::{Code, Status};
 
 use super::kind::kind_of;
 use super::subject::{PREFIX_BYTES, Rule};
-use super::{Arrival, LEADER, STATUS, deadline_passed, refused};
+use super::{Arrival, LEADER, NO_FORWARD, STATUS, deadline_passed, refused};
 use crate::limits;
 
 /// A message's flag and length.
@@ -52,9 +52,29 @@ where
             return refused(deadline_passed());
         };
         drop(begun);
-        let subject = rule.subject(message.get(HEADER_BYTES..).unwrap_or_default());
+        let message = message.get(HEADER_BYTES..).unwrap_or_default();
+        if rule.is_for_all(message) {
+            return here(Request::from_parts(parts, body)).await;
+        }
+        let subject = rule.subject(&parts.headers, message);
         match gateway.locate(&connection, subject, arrival.deadline).await {
-            Ok(None) => here(Request::from_parts(parts, body)).await,
+            Ok(None) => {
+                let answer = here(Request::from_parts(parts, body)).await;
+                let status = answer.headers().get(STATUS);
+                if status.is_none_or(|it| Code::from_bytes(it.as_bytes()) != Code::NotFound) {
+                    return answer;
+                }
+                // This node may have lagged, while the namespace was deleted here and created in another shard.
+                let headers = HeaderMap::new();
+                let subject @ Subject::Namespace(_) = rule.subject(&headers, message) else {
+                    return answer;
+                };
+                match gateway.locate(&connection, subject, arrival.deadline).await {
+                    Ok(None) => answer,
+                    Ok(Some(_)) => refused(Problem::left_its_shard(limits::RETRY_AFTER)),
+                    Err(problem) => refused(problem),
+                }
+            }
             Ok(Some(shard)) => relay(gateway, connection, shard, parts, body).await,
             Err(problem) => refused(problem),
         }
@@ -73,7 +93,10 @@ where
 
 /// The start of the first message, and the whole body again.
 async fn first_bytes(body: Body) -> (Vec<u8>, Body) {
-    let (mut rest, mut start, mut read) = (BodyStream::new(body), Vec::new(), Vec::new());
+    // Many clients end a request with an empty frame. Relayed, it would not be the last, and `h2` closes a connection after 100 of those.
+    let is_empty = |frame: &Frame<Bytes>| frame.data_ref().is_some_and(Bytes::is_empty);
+    let mut rest = BodyStream::new(body).filter(move |it| ready(!it.as_ref().is_ok_and(is_empty)));
+    let (mut start, mut read) = (Vec::new(), Vec::new());
     let wanted = |start: &[u8]| {
         let length = start.get(1..HEADER_BYTES).and_then(|it| it.try_into().ok());
         HEADER_BYTES + length.map_or(0, |it| (u32::from_be_bytes(it) as usize).min(PREFIX_BYTES))
@@ -82,9 +105,6 @@ async fn first_bytes(body: Body) -> (Vec<u8>, Body) {
         && let Some(frame) = rest.next().await
     {
         let data = frame.as_ref().ok().and_then(Frame::data_ref).cloned();
-        if data.as_ref().is_some_and(Bytes::is_empty) {
-            continue;
-        }
         read.push(frame);
         let Some(data) = data else { break };
         start.extend_from_slice(&data[..data.len().min(HEADER_BYTES + PREFIX_BYTES)]);
@@ -170,26 +190,37 @@ fn headers_first(answer: impl Future<Output = Response<Body>> + Send + 'static) 
     response
 }
 
-/// Makes a unary call at another shard, for the client of this connection. `None` if it fails.
+/// Makes a unary call at another shard, for the client of this connection.
 pub(crate) async fn ask<A: Message + Default>(
     gateway: &Gateway,
     connection: &Connection,
     shard: ShardId,
-    (method, headers): (&str, HeaderMap),
+    (method, mut headers): (&str, HeaderMap),
     message: &impl Message,
-) -> Option<A> {
+) -> Result<A, Status> {
     let length = (message.encoded_len() as u32).to_be_bytes();
     let body = Bytes::from([&[0][..], &length, &message.encode_to_vec()].concat());
     let mut request = Request::new(Full::new(body).map_err(Into::into).boxed_unsync());
-    *request.uri_mut() = format!("http://shard{}{method}", super::OURS)
-        .parse()
-        .ok()?;
+    let uri = format!("http://shard{}{method}", super::OURS).parse();
+    *request.uri_mut() = uri.expect("the name of a method is a path");
     (*request.method_mut(), *request.version_mut()) = (Method::POST, Version::HTTP_2);
+    headers.remove(CONTENT_LENGTH);
+    headers.remove(NO_FORWARD);
     *request.headers_mut() = headers;
-    let answer = gateway
-        .relay_request(connection, shard, request)
-        .await
-        .ok()?;
-    let bytes = answer.into_body().collect().await.ok()?.to_bytes();
-    A::decode(bytes.get(HEADER_BYTES..)?).ok()
+    let unknown = || Problem::outcome_unknown(limits::RETRY_AFTER);
+    let answer = gateway.relay_request(connection, shard, request).await?;
+    let (head, body) = answer.into_parts();
+    let body = body.collect().await.map_err(|_| unknown())?;
+    let mut status = body.trailers().cloned().unwrap_or(head.headers);
+    status.remove(LEADER);
+    if is_unavailable(&status) {
+        gateway.leave_tunnel(connection, shard);
+        hide_nodes(&mut status);
+    }
+    if let Some(error) = Status::from_header_map(&status).filter(|it| it.code() != Code::Ok) {
+        return Err(error);
+    }
+    let bytes = body.to_bytes();
+    let answer = bytes.get(HEADER_BYTES..).and_then(|it| A::decode(it).ok());
+    Ok(answer.ok_or_else(unknown)?)
 }

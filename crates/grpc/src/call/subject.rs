@@ -4,32 +4,61 @@ use prost::encoding::{WireType, decode_key, decode_varint};
 use ticketrail_broker::Subject;
 use ticketrail_core::shard::ShardId;
 use ticketrail_proto::receipt::Receipt;
+use tonic::codegen::http::{HeaderMap, Request};
+
+use super::SHARD;
 
 /// Enough for a namespace, a queue and a receipt. Encoders write fields in the order of their numbers. If one does not, its call may go
 /// to `main`, which then does not find the namespace.
 pub(super) const PREFIX_BYTES: usize = 1 << 10;
+
+/// The number of the field `all_namespaces`. Encoders leave it out if it is false.
+const ALL_NAMESPACES: u32 = 3;
 
 /// Where a call says which shard it is for. A path is the numbers of nested fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rule {
     Main,
     Namespace(&'static [u32]),
+    /// The namespace in the first field, unless `all_namespaces` is set.
+    NamespaceOrAll,
     Receipt(&'static [u32]),
     /// The namespace, or else the first receipt.
     Settle,
+    /// The shard that the metadata names.
+    Named,
 }
 
-/// `None` for a call that any node answers by itself.
-pub(super) fn rule_of(path: &str) -> Option<Rule> {
+impl Rule {
+    /// `None` for a call that this node answers by itself.
+    pub(super) fn of<B>(request: &Request<B>, has_shards: bool) -> Option<Self> {
+        let path = request.uri().path();
+        if !request.headers().contains_key(SHARD) {
+            return has_shards.then(|| rule_of(path))?;
+        }
+        match rule_of(path) {
+            Some(rule) if !path.ends_with("/ListAuditEntries") => Some(rule),
+            _ => Some(Self::Named),
+        }
+    }
+}
+
+/// `None` for a call that concerns the node or its shard.
+fn rule_of(path: &str) -> Option<Rule> {
     Some(match path.strip_prefix(super::OURS)?.split_once('/')? {
         ("PublisherService", "PublishStream") | ("ConsumerService", "Consume") => {
             Rule::Namespace(&[1, 1])
+        }
+        ("ConsumerService", "ListConsumers") | ("MessageService", "SearchMessages") => {
+            Rule::NamespaceOrAll
         }
         ("ConsumerService", "Settle") => Rule::Settle,
         ("StatusService", "ReportProgress") => Rule::Receipt(&[1]),
         ("StatusService", "SettleWithOutput") => Rule::Receipt(&[1, 1]),
         ("TopologyService", "ListNamespaces") => return None,
-        ("ClusterService", "CreateShard" | "RemoveShard" | "PlaceNamespace") => Rule::Main,
+        ("ClusterService", "CreateShard" | "RemoveShard" | "PlaceNamespace" | "SetTlsPolicy") => {
+            Rule::Main
+        }
         ("ClusterService", _) | ("UserService", "WhoAmI" | "GetLoginActivity") => return None,
         ("UserService", "ListAuditEntries") => Rule::Namespace(&[2]),
         ("UserService", _) => Rule::Main,
@@ -38,13 +67,22 @@ pub(super) fn rule_of(path: &str) -> Option<Rule> {
 }
 
 impl Rule {
+    /// Whether the call is for all shards, so that any node begins it.
+    pub(super) fn is_for_all(self, message: &[u8]) -> bool {
+        self == Self::NamespaceOrAll && first(message, ALL_NAMESPACES).is_some()
+    }
+
     /// `message` may be cut short. A malformed one goes to `main`, which refuses it.
-    pub(super) fn subject(self, message: &[u8]) -> Subject<'_> {
+    pub(super) fn subject<'a>(self, headers: &'a HeaderMap, message: &'a [u8]) -> Subject<'a> {
         let of_receipt = |path| {
             let queue = Receipt::queue_in(field(message, path));
             Subject::Shard(queue.map_or(ShardId::MAIN, |it| ShardId::of_id(it.0)))
         };
         match self {
+            Self::Named => {
+                let name = headers.get(SHARD).and_then(|it| it.to_str().ok());
+                Subject::Named(name.unwrap_or_default())
+            }
             Self::Main => Subject::Shard(ShardId::MAIN),
             Self::Namespace(path) => {
                 Subject::Namespace(str::from_utf8(field(message, path)).unwrap_or_default())
@@ -53,7 +91,7 @@ impl Rule {
             Self::Settle if field(message, &[1]).is_empty() && field(message, &[2]).is_empty() => {
                 of_receipt(&[3, 1])
             }
-            Self::Settle => Self::Namespace(&[1]).subject(message),
+            Self::Settle | Self::NamespaceOrAll => Self::Namespace(&[1]).subject(headers, message),
         }
     }
 }
@@ -103,9 +141,10 @@ mod tests {
             for method in &service.method {
                 let call = format!("{}/{}", service.name(), method.name());
                 let (path, wanted) = match rule_of(&format!("{}{call}", crate::call::OURS)) {
-                    None | Some(Rule::Main) => continue,
+                    None | Some(Rule::Main | Rule::Named) => continue,
                     Some(Rule::Namespace(path)) if call.ends_with("Namespace") => (path, "name"),
                     Some(Rule::Namespace(path)) => (path, "namespace"),
+                    Some(Rule::NamespaceOrAll) => (&[ALL_NAMESPACES][..], "all_namespaces"),
                     Some(Rule::Receipt(path)) => (path, "receipt"),
                     Some(Rule::Settle) => (&[3, 1][..], "receipt"),
                 };
@@ -137,17 +176,17 @@ mod tests {
         };
         let bytes = request.encode_to_vec();
         assert_eq!(
-            Rule::Settle.subject(&bytes[..PREFIX_BYTES]),
+            Rule::Settle.subject(&HeaderMap::new(), &bytes[..PREFIX_BYTES]),
             Subject::Shard(ShardId(3))
         );
         request.namespace = "clicks".to_owned();
         let bytes = request.encode_to_vec();
         assert_eq!(
-            Rule::Settle.subject(&bytes[..PREFIX_BYTES]),
+            Rule::Settle.subject(&HeaderMap::new(), &bytes[..PREFIX_BYTES]),
             Subject::Namespace("clicks")
         );
         assert_eq!(
-            Rule::Settle.subject(&[0xff; 9]),
+            Rule::Settle.subject(&HeaderMap::new(), &[0xff; 9]),
             Subject::Shard(ShardId::MAIN)
         );
     }

@@ -8,7 +8,8 @@ use ticketrail_proto::{public, v1};
 use tonic::server::NamedService;
 use tonic::{Request, Response, Streaming};
 
-use super::{Answer, consume_stream, consumer_list};
+use super::all_shards::AllShards;
+use super::{Answer, consume_stream, consumer_list, divided_settle};
 use crate::call::stream::{Outbox, Slots};
 use crate::call::{
     AnswerShare, MessageShares, Opened, Server, admitted, connection_of, method, opened,
@@ -73,6 +74,9 @@ impl Consumer {
     }
 
     async fn settle(&self, request: Request<v1::SettleRequest>) -> Answer<v1::SettleResponse> {
+        if self.0.has_shards() && divided_settle::is_mixed(&request) {
+            return Box::pin(divided_settle::settle(&self.0, request)).await;
+        }
         let (request, deadline, broker) = admitted(&self.0, request)?;
         Ok(Response::new(broker.settle(&request, deadline).await?))
     }
@@ -81,7 +85,12 @@ impl Consumer {
         &self,
         request: Request<v1::ListConsumersRequest>,
     ) -> Answer<v1::ListConsumersResponse> {
+        let shards = AllShards::of(&self.0, &request, request.get_ref().all_namespaces);
         let (request, deadline, broker) = admitted(&self.0, request)?;
-        Ok(consumer_list::list(&self.0, &broker, &request, deadline).await?)
+        let mut answer = consumer_list::list(&self.0, &broker, &request, deadline).await?;
+        if let Some(shards) = shards {
+            shards.add_consumers(&request, answer.get_mut()).await;
+        }
+        Ok(answer)
     }
 }

@@ -1,10 +1,12 @@
 //! The services of the public protos, each in a file or folder with its name.
 
+mod all_shards;
 mod cluster;
 mod consume_stream;
 mod consumer;
 mod consumer_list;
 mod dead_letters;
+mod divided_settle;
 mod health;
 mod messages;
 mod peek;

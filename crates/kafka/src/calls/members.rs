@@ -86,6 +86,7 @@ async fn joined(call: &Call, request: &mut JoinGroupRequest) -> Result<Membershi
         .await
         .map_err(|error| closing_code_of(call, error))?;
     call.session.lost_group().take_if(|it| *it == group.name);
+    call.session.has_joined.store(true, Ordering::Relaxed);
     call.reserve_answer(
         joined
             .members

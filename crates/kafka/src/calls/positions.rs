@@ -1,6 +1,7 @@
 //! OffsetCommit, OffsetFetch and OffsetDelete.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 use futures::{StreamExt as _, stream};
 use ticketrail_broker::{Groups, Problem};
@@ -88,9 +89,11 @@ async fn store(
     topic: &str,
     positions: Vec<NewPosition>,
 ) -> Result<u32, Code> {
-    // Some consumers that have lost their membership commit once more without it. After a restore, that offset would skip records.
+    // Some consumers that have lost their membership commit once more without it. That offset would skip records after a restore,
+    // or after a change of the user's home, which ends the connection on which they joined.
     let has_lost = || call.session.lost_group().as_deref() == Some(group);
-    if member.is_none() && has_lost() && call.broker.leader_epoch() > 0 {
+    let may_have_moved = || !call.session.has_joined.load(Ordering::Relaxed);
+    if member.is_none() && has_lost() && (may_have_moved() || call.broker.leader_epoch() > 0) {
         return Err(Code::UnknownMemberId);
     }
     let commit = CommitPositions {

@@ -175,6 +175,13 @@ impl Problem {
         Self::new(Reason::NoLeader, message).retry_after(retry_after)
     }
 
+    /// The namespace of a call is now in another shard; nothing was done.
+    #[must_use]
+    pub fn left_its_shard(retry_after: Duration) -> Self {
+        let message = "this namespace has just left its shard; try again";
+        Self::new(Reason::NoLeader, message).retry_after(retry_after)
+    }
+
     /// The command may or may not be committed.
     #[must_use]
     pub fn outcome_unknown(retry_after: Duration) -> Self {

@@ -156,6 +156,7 @@ impl From<&Rejection> for Problem {
                 limit,
             } => too_many_requests(*limit),
             Rejection::TooMany { what: "bytes of progress notes", limit } => too_many_notes(*limit),
+            Rejection::TooMany { what: "shards", limit } => too_many_shards(*limit),
             Rejection::TooMany { what: "users", limit } => users::too_many_users(*limit),
             Rejection::TooMany { what: "secrets", limit } => users::too_many_secrets(*limit),
             Rejection::TooMany { what: what @ ("partitions of one transaction" | "positions of one transaction"), limit } => transactional::too_large(what, *limit),
@@ -343,6 +344,13 @@ fn too_many(what: &str, limit: u64) -> Problem {
     .with("limit", limit)
     .quota(what, format!("at most {limit} {what} in a cluster"))
     .retry_after(TOO_MANY_RETRY)
+}
+
+fn too_many_shards(limit: u64) -> Problem {
+    let message = format!(
+        "the cluster has had {limit} shards, its limit, and removed ones count; create the namespace on a shard that exists"
+    );
+    Problem::new(Reason::ShardNotReady, message).with("limit", limit)
 }
 
 fn too_many_notes(limit: u64) -> Problem {
@@ -533,6 +541,14 @@ mod tests {
                 (reason, "7")
             );
         }
+    }
+
+    #[test]
+    fn the_limit_of_shards_advises_neither_a_removal_nor_a_retry() {
+        let (what, limit) = ("shards", 32);
+        let status: Status = Problem::from(&Rejection::TooMany { what, limit }).into();
+        assert!(status.message().contains("removed ones count"), "{status}");
+        assert!(status.get_details_retry_info().is_none());
     }
 
     #[test]

@@ -20,7 +20,7 @@ convert! {
 }
 
 convert! {
-    oneof ChangeCatalog => store::change_catalog::Change { Add, Remove, SetNodes, Place, Release, Copy }
+    oneof ChangeCatalog => store::change_catalog::Change { Add, Remove, SetNodes, Place, Release, Copy, Attach }
 }
 
 convert! { newtype u32: ShardId }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
+use ticketrail_core::shard::ShardId;
 use ticketrail_core::{LiveRun, STATE_VERSION, State, SurveyCursor, UserId};
 use ticketrail_proto::stored::{DecodeError, Items, check_items};
 use ticketrail_storage::snapshot::Snapshot;
@@ -35,6 +36,10 @@ pub struct BackupContents {
     pub is_open: bool,
     /// The URL of the archive that its cluster had.
     pub archive_url: Option<String>,
+    /// Its shard, unless that is `main`.
+    pub shard: Option<String>,
+    /// The other shards of its cluster, each with the id of its group.
+    pub other_shards: BTreeMap<String, u128>,
     /// The offset that the next message of each stream gets, by namespace and name.
     pub stream_ends: BTreeMap<(String, String), u64>,
 }
@@ -91,7 +96,13 @@ impl Opened {
             let end = queue.stream?.end_offset.0;
             Some(((queue.namespace.to_owned(), queue.name.to_owned()), end))
         });
+        let shards = state.catalog().into_iter().flat_map(|it| &it.shards);
+        let (own, others): (Vec<_>, Vec<_>) = shards.partition(|it| it.id == state.own_shard());
+        let own = own.into_iter().find(|it| it.id != ShardId::MAIN);
+        let others = others.iter().map(|it| (it.name.clone(), it.cluster_id));
         let mut contents = BackupContents {
+            shard: own.map(|it| it.name.clone()),
+            other_shards: others.collect(),
             manifest,
             queues: (state.queue_count() - state.group_count()) as u64,
             messages: 0,

@@ -59,7 +59,11 @@ pub fn restore_point(
             let (opened, overdue) =
                 take_over(&folder, first_member, expired, restore.inherited.as_ref())?;
             if let Some(own) = &restore.inherited {
-                wait(restore.objects.put_owner(own.id, first_member.cluster_id))?;
+                let owner = crate::bucket::ArchiveOwner {
+                    cluster_id: first_member.cluster_id,
+                    shard: first_member.shard.clone(),
+                };
+                wait(restore.objects.put_owner(own.id, &owner))?;
             }
             write(root, &opened, first_member)?;
             fs::remove_dir_all(&folder).map_err(while_doing("removing the download"))?;

@@ -58,6 +58,12 @@ pub enum RestoreError {
          for each other's: leave out `cluster_id`, or give another one"
     )]
     SameCluster(u128),
+    /// The backup is of another shard than the node: of this one, or else of `main`.
+    #[error("{}", match .0 {
+        Some(name) => format!("the backup is of shard `{name}`: restore it for a node with the setting `shard = \"{name}\"`"),
+        None => "the backup is of the shard `main`: restore it for a node without the setting `shard`".to_owned(),
+    })]
+    OtherShard(Option<String>),
     /// There is something in the data folder.
     #[error(
         "the data directory `{folder}` is not empty, it contains `{found}`; name one that is empty or does not exist"

@@ -49,6 +49,8 @@ pub struct FirstMember {
     pub address: PeerAddress,
     /// The id of the member's disk.
     pub disk: DiskId,
+    /// The member's shard, unless that is `main`.
+    pub shard: Option<String>,
 }
 
 /// What becomes of messages whose time to live has ended since the backup.
@@ -88,6 +90,9 @@ pub(super) fn take_over(
     let contents = opened.contents.clone();
     if contents.manifest.owner.cluster_id == first_member.cluster_id {
         return Err(RestoreError::SameCluster(first_member.cluster_id));
+    }
+    if contents.shard != first_member.shard {
+        return Err(RestoreError::OtherShard(contents.shard));
     }
     opened.check_bodies()?;
     // Count the overdue messages first: `take_over` ends all leases, which lets leased messages expire.

@@ -95,6 +95,15 @@ pub struct Objects {
     counts: Arc<BucketCounts>,
 }
 
+/// The group that writes to a folder of an archive. The shards of a cluster have their folders below one URL.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ArchiveOwner {
+    /// Its id.
+    pub cluster_id: u128,
+    /// Its shard, unless that is `main`.
+    pub shard: Option<String>,
+}
+
 impl Objects {
     /// Counts its requests in `counts`.
     #[must_use]
@@ -102,15 +111,15 @@ impl Objects {
         Self { bucket, counts }
     }
 
-    /// The archives below the URL, each with the id of its cluster.
+    /// The archives below the URL, each with its owner.
     ///
     /// # Errors
     /// [`ArchiveError`].
-    pub async fn archives(&self) -> Result<Vec<(ArchiveId, u128)>, ArchiveError> {
+    pub async fn archives(&self) -> Result<Vec<(ArchiveId, ArchiveOwner)>, ArchiveError> {
         let mut found = Vec::new();
         for id in self.list("").await?.iter().filter_map(|name| number(name)) {
             match self.owner(ArchiveId(id)).await {
-                Ok(cluster_id) => found.push((ArchiveId(id), cluster_id)),
+                Ok(owner) => found.push((ArchiveId(id), owner)),
                 Err(ArchiveError::Missing(_)) => {}
                 Err(error) => return Err(error),
             }
@@ -122,20 +131,25 @@ impl Objects {
     ///
     /// # Errors
     /// [`ArchiveError`].
-    pub async fn owner(&self, id: ArchiveId) -> Result<u128, ArchiveError> {
+    pub async fn owner(&self, id: ArchiveId) -> Result<ArchiveOwner, ArchiveError> {
         let name = owner_name(id);
         let owner: store::ArchiveOwner = self.get_sealed(&name).await?;
-        cluster_id(&owner.cluster_id).ok_or(ArchiveError::Damaged(name))
+        Ok(ArchiveOwner {
+            cluster_id: cluster_id(&owner.cluster_id).ok_or(ArchiveError::Damaged(name))?,
+            shard: Some(owner.shard).filter(|it| !it.is_empty()),
+        })
     }
 
     /// Writes the first object of an archive, and reads it back. Repeating that shows whether the bucket works.
     ///
     /// # Errors
     /// [`ArchiveError`].
-    pub async fn put_owner(&self, id: ArchiveId, cluster_id: u128) -> Result<(), ArchiveError> {
-        let cluster_id = cluster_id.to_be_bytes().to_vec().into();
-        self.put_sealed(&owner_name(id), &store::ArchiveOwner { cluster_id })
-            .await
+    pub async fn put_owner(&self, id: ArchiveId, owner: &ArchiveOwner) -> Result<(), ArchiveError> {
+        let owner = store::ArchiveOwner {
+            cluster_id: owner.cluster_id.to_be_bytes().to_vec().into(),
+            shard: owner.shard.clone().unwrap_or_default(),
+        };
+        self.put_sealed(&owner_name(id), &owner).await
     }
 
     /// Undoes [`Self::put_owner`], for an archive that was not enabled.

@@ -1,5 +1,6 @@
 //! A node that lags fetches and installs a snapshot on simulated disks, and loses power at each of their operations.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -8,19 +9,21 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::storage::RaftStateMachine;
+use ticketrail_core::archive::{ArchiveId, ArchiveSettings};
 use ticketrail_core::command::{
-    Bootstrap, CreateQueue, DeleteQueue, Publish, PublishRun, SetVersion, Timing,
+    ArchiveStep, Bootstrap, ChangeArchive, CreateQueue, DeleteQueue, Publish, PublishRun, SetPack,
+    SetVersion, Timing,
 };
 use ticketrail_core::version::RELEASE_0_4_0;
 use ticketrail_core::{
-    BootId, Command, LiveRun, NodeId, QueueSettings, STATE_VERSION, Stamps, State, SurveyCursor,
-    UserId, limits,
+    BootId, Command, LiveRun, NodeId, PageCursor, QueueKind, QueueSettings, STATE_VERSION, Stamps,
+    State, SurveyCursor, UserId, limits,
 };
 use ticketrail_proto::peer::{
     self, open_snapshot_response, read_snapshot_request::Place, read_snapshot_response,
 };
 use ticketrail_proto::stored::{
-    StoredCommand, decode_entry, encode_entry, encode_message, keep_bodies,
+    StoredCommand, decode_entry, encode_entry, encode_message, encode_page, keep_bodies,
 };
 use ticketrail_storage::sim::{SimDisk, StopPoint};
 use ticketrail_storage::{
@@ -40,7 +43,7 @@ use crate::snapshot::files::{SnapshotFiles, push_all};
 use crate::state::applied::{AppliedEntry, AppliedSink, AppliedState, Replaced, ReplicaState};
 use crate::state::rows;
 use crate::state_machine::Machine;
-use crate::types::{SnapshotMeta, log_id};
+use crate::types::{Membership, SnapshotMeta, StoredMembership, log_id};
 use crate::wire::codec;
 use crate::wire::header::PeerHeader;
 use crate::wire::transport::{PeerRequest, PeerResponse, Transport, TransportError};
@@ -56,6 +59,13 @@ const APPLIED: u64 = 160;
 const SNAPSHOT: u64 = 200;
 /// The entry that the node gets after the install.
 const NEXT: u64 = SNAPSHOT + 1;
+
+const ARCHIVE: ArchiveId = ArchiveId(1);
+/// With an archive: the entries of a stream's message, and of the page with its index.
+const EVENT: u64 = 6;
+const PAGE: u64 = 7;
+/// An entry with a live message of a work queue.
+const JOB: u64 = 10;
 
 #[tokio::test]
 async fn a_crash_at_any_step_of_an_install_loses_no_body() {
@@ -129,17 +139,7 @@ async fn a_node_fetches_everything_if_it_cannot_rely_on_its_own_bodies() {
         let first = names.iter().find(|name| name.starts_with("body-"));
         assert!(disks.log.flip(first.unwrap(), 600, 1));
     };
-    let leave_out_a_message: Harm = |_, log| {
-        let emptied = keep_bodies(
-            log.read_body(10).unwrap(),
-            &[],
-            ticketrail_core::STATE_VERSION,
-        )
-        .unwrap();
-        let mut bodies = log.body_writer().unwrap();
-        bodies.push(10, &emptied).unwrap();
-        bodies.finish().unwrap();
-    };
+    let leave_out_a_message: Harm = |_, log| empty_entry(log, JOB);
     for (why, version, agreed, harm) in [
         ("a lost file", STATE_VERSION, APPLIED, lose_a_file),
         ("damage", STATE_VERSION, APPLIED, flip_a_bit),
@@ -162,6 +162,43 @@ async fn a_node_fetches_everything_if_it_cannot_rely_on_its_own_bodies() {
         disks.crash(Some(1));
         Node::start(&disks).check(&leader);
     }
+}
+
+#[tokio::test]
+async fn a_node_checks_the_bodies_that_it_would_not_read_from_the_archive() {
+    let leader = Leader::with_log(archived_history(APPLIED, NEXT), Membership::default());
+    let before = Disks::with_log(archived_history(APPLIED, APPLIED));
+    for (lost, is_offloaded, fetches_all) in [
+        (EVENT, true, false),
+        (JOB, true, false),
+        (PAGE, true, true),
+        // Its message is dead.
+        (PURGED, false, false),
+        (JOB, false, true),
+        (PAGE, false, true),
+    ] {
+        let mut node = Node::start(&before.fork());
+        if is_offloaded {
+            node.files.offloaded.mark(ARCHIVE).unwrap();
+        }
+        empty_entry(&node.log, lost);
+        let has_fetched_all = node.catch_up(&leader).await.unwrap();
+        assert_eq!(
+            has_fetched_all, fetches_all,
+            "entry {lost}, offloaded: {is_offloaded}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_learner_keeps_no_archived_body_of_a_forked_log() {
+    let members = Membership::new_with_defaults(vec![BTreeSet::from([LEADER.0])], [NODE.0]);
+    let leader = Leader::with_log(archived_history(APPLIED - 10, NEXT), members);
+    let mut node = Node::start(&Disks::with_log(archived_history(APPLIED, APPLIED)));
+    node.files.offloaded.mark(ARCHIVE).unwrap();
+    node.catch_up(&leader).await.unwrap();
+    let read = node.log.read_body(APPLIED).unwrap();
+    assert_eq!(read, leader.entry(APPLIED).payload);
 }
 
 #[tokio::test]
@@ -226,6 +263,57 @@ fn history(version: u32, agreed: u64, last: u64) -> Vec<Record> {
     (1..=last).map(record).collect()
 }
 
+/// Like [`history`], with a stream that has a page. The first entries that the node has missed put all earlier ones into an archive.
+fn archived_history(agreed: u64, last: u64) -> Vec<Record> {
+    let mut entries = history(STATE_VERSION, agreed, last);
+    let replace = |entries: &mut [Record], index: u64, command: StoredCommand| {
+        if let Some(record) = entries.get_mut(index as usize - 1) {
+            record.payload = encode_entry(Stamps::default(), vec![command], STATE_VERSION);
+        }
+    };
+    let create = Command::CreateQueue(CreateQueue {
+        namespace: "default".to_owned(),
+        queue: "events".to_owned(),
+        settings: QueueSettings {
+            kind: QueueKind::Stream,
+            ..QueueSettings::default()
+        },
+    });
+    replace(&mut entries, EVENT - 1, create.into());
+    replace(&mut entries, EVENT, publish("events", "an event"));
+    let search = state_after(&entries[..EVENT as usize]).find_page(PageCursor::default(), 1, PAGE);
+    let (mut command, contents) = search.unwrap().found.unwrap();
+    let body = encode_page(&contents);
+    command.bytes = body.len() as u32;
+    let page = StoredCommand {
+        messages: vec![body],
+        ..Command::PageIndex(command).into()
+    };
+    replace(&mut entries, PAGE, page);
+    let enable = ArchiveStep::Enable(ArchiveSettings {
+        url: "file:///archive".to_owned(),
+        ..ArchiveSettings::default()
+    });
+    let pack = ArchiveStep::SetPack(SetPack {
+        first: 0,
+        end: APPLIED + 2,
+        pack: None,
+    });
+    for (index, step) in [(APPLIED + 2, enable), (APPLIED + 3, pack)] {
+        let command = Command::ChangeArchive(Box::new(ChangeArchive { id: ARCHIVE, step }));
+        replace(&mut entries, index, command.into());
+    }
+    entries
+}
+
+/// Hides the bodies of an entry behind a newer file that has none of them.
+fn empty_entry(log: &Log, index: u64) {
+    let emptied = keep_bodies(log.read_body(index).unwrap(), &[], STATE_VERSION).unwrap();
+    let mut bodies = log.body_writer().unwrap();
+    bodies.push(index, &emptied).unwrap();
+    bodies.finish().unwrap();
+}
+
 fn publish(queue: &str, text: &str) -> StoredCommand {
     let message = encode_message(&ticketrail_proto::v1::Message {
         body: format!("{text:200}").into(),
@@ -273,8 +361,7 @@ fn config(node: NodeId) -> ReplicaConfig {
     }
 }
 
-/// Writes the snapshot file of the state after `entries`.
-fn write_snapshot(disk: &SimDisk, node: NodeId, entries: &[Record]) {
+fn state_after(entries: &[Record]) -> State {
     let mut state = State::new();
     for record in entries {
         let stored = decode_entry(record.payload.clone()).unwrap();
@@ -282,9 +369,15 @@ fn write_snapshot(disk: &SimDisk, node: NodeId, entries: &[Record]) {
             .apply(record.index, &stored.entry, &stored.bodies)
             .unwrap();
     }
+    state
+}
+
+/// Writes the snapshot file of the state after `entries`.
+fn write_snapshot(disk: &SimDisk, node: NodeId, entries: &[Record], members: Membership) {
+    let state = state_after(entries);
     let meta = SnapshotMeta {
         last_log_id: entries.last().map(|last| log_id(last.term, last.index)),
-        ..SnapshotMeta::default()
+        last_membership: StoredMembership::new(None, members),
     };
     let files = SnapshotFiles::open(Arc::new(disk.clone()), owner(node)).unwrap();
     let rows = rows::encode_all(&state);
@@ -301,8 +394,12 @@ struct Leader {
 impl Leader {
     /// The leader's log equals the node's up to entry `agreed`.
     fn new(version: u32, agreed: u64) -> Arc<Self> {
-        let (entries, disk) = (history(version, agreed, NEXT), SimDisk::new(1));
-        write_snapshot(&disk, LEADER, &entries[..SNAPSHOT as usize]);
+        Self::with_log(history(version, agreed, NEXT), Membership::default())
+    }
+
+    fn with_log(entries: Vec<Record>, members: Membership) -> Arc<Self> {
+        let disk = SimDisk::new(1);
+        write_snapshot(&disk, LEADER, &entries[..SNAPSHOT as usize], members);
         let file = disk.bytes_of(&disk.list().unwrap()[0]).unwrap().into();
         Arc::new(Self {
             entries,
@@ -376,15 +473,18 @@ struct Disks {
 impl Disks {
     /// The disks of a node whose log ends at `last`. Its entries after `APPLIED` were never committed.
     fn of_lagging_node(version: u32, last: u64) -> Self {
+        Self::with_log(history(version, last, last))
+    }
+
+    fn with_log(mut entries: Vec<Record>) -> Self {
         let log = SimDisk::new(1);
         let disks = Self {
             checkpoint: MemoryCheckpoint::on(&log),
             snapshots: SimDisk::new(2),
             log,
         };
-        let mut entries = history(version, last, last);
         let in_log = entries.split_off(PURGED as usize);
-        write_snapshot(&disks.snapshots, NODE, &entries);
+        write_snapshot(&disks.snapshots, NODE, &entries, Membership::default());
         let mut node = Node::start(&disks);
         let mut bodies = node.log.body_writer().unwrap();
         for record in &entries[4..] {

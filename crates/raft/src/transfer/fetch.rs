@@ -166,13 +166,18 @@ impl Fetcher {
         // The file is checked before the bodies are fetched, since they are most of the work.
         let checked = R::blocking({
             let (snapshot_files, from) = (self.snapshot_files.clone(), opened.from);
-            let log = self.log.clone();
+            let (log, node) = (self.log.clone(), self.peer_header.node_id);
             move || {
                 let (checked, state) = incoming.check(&snapshot_files, from.0)?;
                 let (offloaded, archive) = (&snapshot_files.offloaded, state.archive());
                 // What this node has dropped for an earlier archive is nowhere but on its peers.
                 let has_lost = offloaded.has_other_than(archive.map(|it| it.id));
-                let own = own_bodies::check(&state, &log, last_kept.filter(|_| !has_lost));
+                // Only a voter is told of a fork, and the check cannot find one among archived or paged messages.
+                let members = checked.meta().last_membership.membership();
+                let is_learner = members.learner_ids().any(|id| id == node.0);
+                let may_miss_fork = is_learner && state.last_archive().is_some();
+                let last_kept = last_kept.filter(|_| !has_lost && !may_miss_fork);
+                let own = own_bodies::check(&state, &log, last_kept, offloaded.is_marked());
                 let archive = state.last_archive().cloned();
                 Ok::<_, io::Error>((checked, own, space::freed_by(&state, &log), archive))
             }

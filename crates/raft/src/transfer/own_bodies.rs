@@ -9,7 +9,7 @@
 //!    which on they refuse the data folder.
 //!
 //! Before it relies on 1 and 2, the node looks up every live body of the snapshot. If one is missing, damaged or not the peer's, it
-//! fetches them all.
+//! fetches them all. It leaves out what the archive has of streams, and any other message that it would read from there.
 
 use bytes::Bytes;
 use ticketrail_core::version::RELEASE_0_5_0;
@@ -75,23 +75,30 @@ impl Newest {
 }
 
 /// Looks for the live bodies of a snapshot's `state` on this node's disk. Blocks.
-pub(super) fn check(state: &State, log: &Log, last_kept: Option<u64>) -> Own {
+pub(super) fn check(state: &State, log: &Log, last_kept: Option<u64>, is_offloaded: bool) -> Own {
     let Some(last_kept) = last_kept.filter(|_| state.version() >= RELEASE_0_5_0) else {
         return Own::NotKept;
     };
-    match find_all(state, log, last_kept) {
+    match find_all(state, log, last_kept, is_offloaded) {
         Ok(None) => Own::NotNeeded,
         Ok(Some(newest)) => Own::Complete(newest),
         Err(reason) => Own::Incomplete(reason),
     }
 }
 
-fn find_all(state: &State, log: &Log, last_kept: u64) -> Result<Option<Newest>, String> {
-    let holders = log.holders();
+fn find_all(
+    state: &State,
+    log: &Log,
+    last_kept: u64,
+    is_offloaded: bool,
+) -> Result<Option<Newest>, String> {
+    let (holders, packed_end) = (log.holders(), state.packed_end());
     let (mut newest, mut missing, mut to_read) = (None, None, Vec::new());
     let mut look_up = |run: LiveRun| {
         let index = run.body.position.index;
-        if index > last_kept {
+        // An offloaded node may lack even a work queue's message, if that is a stream's dead letter. Pages and results never leave its disk.
+        let may_lack = is_offloaded && index < packed_end && !run.is_output;
+        if index > last_kept || may_lack {
             return;
         }
         newest = Some(run.body).max(newest);
@@ -109,8 +116,9 @@ fn find_all(state: &State, log: &Log, last_kept: u64) -> Result<Option<Newest>, 
             Some(_) => {}
         }
     };
-    // The archive has the earlier ones. This node may not have the snapshot's pages yet.
-    let mut at = Some(SurveyCursor::within(state.packed_end()..u64::MAX).without_paged_messages());
+    // This node may not have the snapshot's newer pages yet, so the survey must read none.
+    let unarchived = SurveyCursor::default().with_streams_from(packed_end);
+    let mut at = Some(unarchived.without_paged_messages());
     while let Some(from) = at {
         at = state.survey(from, usize::MAX, &mut look_up);
     }

@@ -22,6 +22,9 @@ const BLANK: u8 = 0;
 /// First byte of a record that changes the members; an encoded `store.v1.Membership` follows.
 const MEMBERSHIP: u8 = 1;
 
+/// A received entry up to this size is copied. As a slice it would hold the connection's whole buffer, which the caches do not count.
+const COPIED_BYTES_MAX: usize = 16 << 10;
+
 /// Version of [`store::CheckpointMeta`] that is written.
 const META_VERSION: u32 = 1;
 
@@ -256,6 +259,9 @@ pub(crate) fn entry_from_peer(entry: peer::Entry) -> io::Result<Entry> {
     let payload = match entry.payload.ok_or_else(|| broken("an entry"))? {
         Wire::Blank(_) => EntryPayload::Blank,
         Wire::Normal(bytes) if !is_payload(&bytes) => return Err(broken("an entry")),
+        Wire::Normal(bytes) if bytes.len() <= COPIED_BYTES_MAX => {
+            EntryPayload::Normal(Payload(Bytes::copy_from_slice(&bytes)))
+        }
         Wire::Normal(bytes) => EntryPayload::Normal(Payload(bytes)),
         Wire::Membership(bytes) => {
             let membership = store::Membership::decode(bytes).map_err(|_| broken("an entry"))?;
@@ -301,6 +307,17 @@ mod tests {
                 entry
             );
         }
+    }
+
+    #[test]
+    fn a_small_entry_does_not_hold_the_buffer_of_its_connection() {
+        let buffer = Bytes::from(vec![10; 1 << 20]);
+        let small = entry_from_peer(peer::Entry {
+            payload: Some(peer::entry::Payload::Normal(buffer.slice(..100))),
+            ..entry_to_peer(entries().remove(0))
+        });
+        assert!(buffer.is_unique());
+        assert_eq!(record_of(small.unwrap()).payload, buffer[..100]);
     }
 
     #[test]

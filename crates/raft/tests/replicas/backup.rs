@@ -28,6 +28,7 @@ fn first_member(cluster_id: u128) -> FirstMember {
         node: NodeId(1),
         address: address(NodeId(1)),
         disk: DiskId(5),
+        shard: None,
     }
 }
 

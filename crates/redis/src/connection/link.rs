@@ -13,9 +13,8 @@ use ticketrail_broker::{
 use ticketrail_gateway::limits::{DEADLINE_DEFAULT, RETRY_AFTER};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::runtime::patiently_for;
-use ticketrail_gateway::{Call, Gateway, Readiness, Route};
+use ticketrail_gateway::{Call, Gateway, Route};
 use ticketrail_proto::error::Reason;
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::merge::Merged;
@@ -29,7 +28,6 @@ use crate::session::{Database, Login};
 pub(super) struct Link {
     pub(super) gateway: Arc<Gateway>,
     pub(super) connection: Arc<Connection>,
-    readiness: watch::Receiver<Readiness>,
     pub(super) login: Option<Login>,
     pub(super) database: Database,
     /// The method of the newest command, for the list of clients.
@@ -52,7 +50,6 @@ impl Link {
         Self {
             gateway: Arc::clone(gateway),
             connection: Arc::clone(connection),
-            readiness: gateway.readiness(),
             login: None,
             database,
             method: "redis",
@@ -117,7 +114,7 @@ impl Link {
         let attempt = || async {
             let broker = self.admit_once(kind, Route::Quorum).await?;
             // The call waits here for an election, where it is certain that nothing was done.
-            if !self.readiness.borrow().serving && !self.gateway.health().serving {
+            if !self.gateway.reaches_quorum() {
                 return Err(Problem::no_leader(RETRY_AFTER));
             }
             tokio::select! {

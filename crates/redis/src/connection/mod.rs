@@ -12,13 +12,16 @@ mod routing;
 mod searching;
 mod socket;
 mod transaction;
+mod visit;
 mod work;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use ticketrail_broker::WhenWoken;
+use ticketrail_core::shard::ShardId;
 use ticketrail_gateway::listen::{Accepted, Incoming, Opening, SlowReaders};
 use ticketrail_gateway::{Gateway, Protocol, Route};
 use ticketrail_proto::error::Reason;
@@ -29,6 +32,7 @@ use self::presence::{Presence, Pulse};
 use self::routing::Routed;
 use self::socket::Socket;
 use self::transaction::Transaction;
+use self::visit::Visit;
 use crate::commands::{COMMANDS, Change, Command, Control, Plan, hello_reply};
 use crate::error::Error;
 use crate::reply::Reply;
@@ -95,6 +99,7 @@ struct Connection {
     batch: Batch,
     transaction: Option<Transaction>,
     route: Routed,
+    visits: BTreeMap<ShardId, Visit>,
 }
 
 impl Connection {
@@ -113,6 +118,7 @@ impl Connection {
             batch: Batch::default(),
             transaction: None,
             route: Routed::NotYet,
+            visits: BTreeMap::new(),
         }
     }
 
@@ -158,6 +164,17 @@ impl Connection {
         Request { words, .. }: Request,
         mut pending: Pending,
     ) -> Result<(), Error> {
+        if self.needs_route() {
+            let command = found.as_ref().ok().copied();
+            match self.pass_on(command, &words).boxed().await {
+                Ok(false) => {}
+                Ok(true) => {
+                    pending.count(None);
+                    return Ok(());
+                }
+                Err(error) => return self.answer(Err(error), pending).boxed().await,
+            }
+        }
         let checked = found
             .clone()
             .and_then(|it| it.check_arity(&words).map(|()| it));
@@ -207,8 +224,8 @@ impl Connection {
                 Plan::Search(search) => return self.search(search).await,
                 Plan::Scan(scan) => return self.scan(scan).await,
                 Plan::Flush(databases) => {
-                    self.check_all_here(&databases).await?;
-                    return self.delete_all(databases).await;
+                    let own = self.flush_elsewhere(databases).boxed().await?;
+                    return self.delete_all(own).await;
                 }
                 Plan::Change(change) => return self.change(*change).await,
                 Plan::Control(_) => return Err(Error::WRONG_ANSWER),
@@ -226,6 +243,9 @@ impl Connection {
             return Ok(Reply::OK);
         }
         self.route.doubt();
+        if change.login.is_some() || change.version.is_some() {
+            self.visits.clear();
+        }
         match change.login {
             Some(login) => self.link.log_in(login).await.map_err(wrong_password)?,
             None => drop(self.link.admit().await?),
@@ -256,6 +276,7 @@ impl Connection {
                 let Session { id, address, .. } = self.session;
                 self.session = Session::new(Arc::clone(&self.session.settings), id, address);
                 (self.transaction, self.link.login) = (None, None);
+                self.visits.clear();
                 self.select(0);
                 Ok(Reply::Status("RESET"))
             }

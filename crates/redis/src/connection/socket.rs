@@ -120,6 +120,21 @@ impl Socket {
         }
     }
 
+    /// Like [`Self::write`], for a part of another shard's reply.
+    pub(super) async fn write_encoded(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        if self.is_abandoned() {
+            return Ok(());
+        }
+        self.writer.bytes.extend_from_slice(bytes);
+        let written = self.make_room().await;
+        if self.is_abandoned() { Ok(()) } else { written }
+    }
+
+    /// Whether the client gets no more replies.
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.writer.is_abandoned()
+    }
+
     async fn write_all(
         &mut self,
         reply: Result<Reply, Error>,

@@ -178,7 +178,7 @@ pub struct RawLimits {
     pub connections_max: Option<u32>,
     /// Streaming publishers (default 8,192, memory permitting; at least 1, at most 512 per GiB of `memory_bytes_max`).
     pub publish_streams_max: Option<u32>,
-    /// Streaming consumers of gRPC and AMQP. Those of gRPC may number 512 per GiB of `memory_bytes_max` (default 16,384, memory
+    /// Streaming consumers on all ports. Those of gRPC may number 512 per GiB of `memory_bytes_max` (default 16,384, memory
     /// permitting; at least 1, at most 16,384 per GiB of `memory_bytes_max`).
     pub consumers_max: Option<u32>,
     /// Calls that wait for messages (default 16,384; at least 1).

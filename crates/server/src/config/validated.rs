@@ -6,7 +6,7 @@ use thiserror::Error;
 use ticketrail_broker::{MessageLimits, Namespace};
 use ticketrail_core::NodeId;
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
-use ticketrail_core::shard::MAIN;
+use ticketrail_core::shard::{MAIN, SHARD_NAME, is_shard_name};
 use ticketrail_gateway::cluster::is_address;
 use ticketrail_gateway::listen::Proxies;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
@@ -166,10 +166,9 @@ pub enum ConfigError {
 }
 
 fn shard_name(name: String) -> Result<String, ConfigError> {
-    let must = "a name of 1 to 255 bytes that does not begin with `tr.`";
-    match ticketrail_broker::Namespace::to_create(&name) {
-        Ok(_) => Ok(name),
-        Err(_) => Err(invalid("shard", must, name)),
+    match is_shard_name(&name) {
+        true => Ok(name),
+        false => Err(invalid("shard", SHARD_NAME, name)),
     }
 }
 

@@ -489,6 +489,8 @@ metrics! {
     // The process, with the names that all exporters use.
     BUILD_INFO = Gauge "ticketrail_build_info" ["version", "cluster", "node"]
         "Always 1.";
+    SHARD_INFO = Gauge "ticketrail_shard_info" ["shard"]
+        "Always 1. Absent unless the cluster has several shards.";
     PROCESS_CPU = Counter "process_cpu_seconds_total" []
         "User and system CPU time.";
     PROCESS_MEMORY = Gauge "process_resident_memory_bytes" []

@@ -1,7 +1,7 @@
 //! The numbers of the node itself: Raft, the disk, clients, the process.
 
 use ticketrail_broker::{Admission, Bound, BrokerFigures, Health, has_quorum};
-use ticketrail_core::NodeId;
+use ticketrail_core::{NodeId, State};
 use ticketrail_raft::Status;
 use tonic::Code;
 
@@ -216,6 +216,9 @@ fn process(sources: &MetricSources, process: &Process, text: &mut Text) {
     ];
     text.begin(&n::BUILD_INFO);
     text.sample(&n::BUILD_INFO, &labels, 1);
+    if let Some(shard) = node.broker.replica().with_state(own_shard) {
+        text.each(&n::SHARD_INFO, [(shard, 1)]);
+    }
     let ahead_ms = node.peers.wall_ms() as f64 - node.broker.wall_median_ms() as f64;
     text.one(&n::CLOCK_AHEAD, ahead_ms / MS);
     text.maybe(&n::LAST_BACKUP, node.last_backup.seconds());
@@ -224,4 +227,10 @@ fn process(sources: &MetricSources, process: &Process, text: &mut Text) {
     text.maybe(&n::PROCESS_START, process.start_seconds);
     text.maybe(&n::PROCESS_FDS, process.open_fds);
     text.maybe(&n::PROCESS_FDS_MAX, process.max_fds);
+}
+
+/// The name of this node's shard, if the cluster has several.
+fn own_shard(state: &State) -> Option<String> {
+    let catalog = state.catalog().filter(|_| state.has_shards())?;
+    Some(catalog.shard(catalog.own)?.name.clone())
 }

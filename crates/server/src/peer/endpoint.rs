@@ -298,7 +298,7 @@ impl PeerService for PeerEndpoint {
         &self,
         request: Request<peer::AskShardRequest>,
     ) -> Answer<peer::AskShardResponse> {
-        let answer = self.broker.answer_shard(request.into_inner()).await?;
+        let answer = self.gateway.answer_shard(request.into_inner()).await?;
         Ok(Response::new(answer))
     }
 

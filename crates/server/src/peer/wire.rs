@@ -65,7 +65,11 @@ pub(super) async fn open(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
 
 /// Like [`open`], without a limit on unread data: the client of a tunnel may pause for long.
 pub(super) async fn dial(dialer: &Dialer, kind: Kind) -> io::Result<Dialled> {
-    let mut stream = dialer.dial(NodeProtocol::Pipeline).await?;
+    let protocol = match kind {
+        Kind::Tunnel => NodeProtocol::Tunnel,
+        Kind::Entries | Kind::Forwards => NodeProtocol::Pipeline,
+    };
+    let mut stream = dialer.dial(protocol).await?;
     probe_when_idle(stream.get_ref().get_ref())?;
     stream.write_all(&kind.opening()).await?;
     stream.flush().await?;

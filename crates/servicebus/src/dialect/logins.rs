@@ -7,7 +7,7 @@ use ticketrail_broker::Caller;
 use ticketrail_destinations::{Connect, Port};
 
 use crate::entity::Access;
-use crate::error::{Result, UNAUTHORIZED};
+use crate::error::{NOT_ALLOWED, Result, UNAUTHORIZED};
 use crate::limits::CBS_TOKENS_MAX;
 use crate::login::{Grant, Login};
 
@@ -70,9 +70,17 @@ impl Logins {
                 "this connection has no token for `{path}`, or that has expired; put one to `$cbs`"
             ))
         };
+        let login = Arc::clone(login.ok_or_else(lacking)?);
+        let port = caller.map_or_else(|| self.port.clone(), |it| self.port.for_caller(&it));
+        if port.gateway.has_shards() && port.gateway.other_owner(&port.namespace).is_some() {
+            return Err(NOT_ALLOWED.because(format!(
+                "namespace `{}` is in another shard than this connection; use a new connection for it",
+                port.namespace
+            )));
+        }
         Ok(Access {
-            port: caller.map_or_else(|| self.port.clone(), |it| self.port.for_caller(&it)),
-            login: Arc::clone(login.ok_or_else(lacking)?),
+            port,
+            login,
             path: Arc::clone(path),
         })
     }

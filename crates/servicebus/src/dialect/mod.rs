@@ -25,7 +25,7 @@ use self::work::{Done, Settlements, Work};
 use crate::delivery::name_lock;
 use crate::entity::Access;
 use crate::error::{Failure, Result, SESSION_TAKEN, TIMEOUT, UNAUTHORIZED};
-use crate::limits::TOKEN_CHECK_EVERY;
+use crate::limits::{TOKEN_CHECK_EVERY, WORK_OVERHEAD_BYTES};
 use crate::links::Call;
 use crate::links::receiver::{Batch, Receiver};
 use crate::links::sender::Sender;
@@ -59,6 +59,9 @@ struct ServiceBus {
     is_routed: bool,
     /// The first token, whose answer waits for that.
     unrouted: Option<Done>,
+    /// All that has happened since a first link without a token, which waits likewise, and the memory of that.
+    held: Vec<(LinkId, Event)>,
+    held_bytes: usize,
     /// Whether it has answered a token, or has had a link for anything else.
     has_served: bool,
 }
@@ -98,6 +101,8 @@ impl ServiceBus {
             is_ending: false,
             is_routed: false,
             unrouted: None,
+            held: Vec::new(),
+            held_bytes: 0,
             has_served: false,
         }
     }
@@ -302,8 +307,21 @@ impl ServiceBus {
             .for_each(|(id, failure)| self.end(id, Some(failure), endpoint, out));
     }
 
-    fn may_tell_grants(&self) -> bool {
+    fn may_serve(&self) -> bool {
         self.is_routed || self.is_ending || !self.logins.port.gateway.has_shards()
+    }
+
+    fn hold(&mut self, id: LinkId, event: Event) {
+        self.held_bytes += WORK_OVERHEAD_BYTES;
+        if let Event::Transfer(transfer) = &event {
+            self.held_bytes += transfer.payload.len();
+        }
+        self.held.push((id, event));
+    }
+
+    fn take_held(&mut self) -> Vec<(LinkId, Event)> {
+        self.held_bytes = 0;
+        std::mem::take(&mut self.held)
     }
 
     fn tell(&mut self, done: Done, endpoint: &mut Endpoint, out: &mut BytesMut) {
@@ -329,6 +347,12 @@ impl ServiceBus {
     }
 }
 
+fn address_of(attach: &Attach) -> &str {
+    let node = attach.node.as_ref();
+    node.and_then(|it| it.address.as_deref())
+        .unwrap_or_default()
+}
+
 impl Receiving {
     /// With receive-and-delete, a message is completed while it is written.
     fn deliver(
@@ -339,7 +363,10 @@ impl Receiving {
         endpoint: &mut Endpoint,
         out: &mut BytesMut,
     ) {
-        let credit = endpoint.credit(id).0 as usize;
+        let credit = match batch.is_late {
+            true => 0,
+            false => endpoint.credit(id).0 as usize,
+        };
         let surplus = batch.messages.split_off(credit.min(batch.messages.len()));
         let deleted = if self.deletes {
             &batch.messages[..]
@@ -380,10 +407,7 @@ impl Dialect for ServiceBus {
     }
 
     fn claims(&mut self, attach: &Attach) -> bool {
-        let node = attach.node.as_ref();
-        let address = node
-            .and_then(|it| it.address.as_deref())
-            .unwrap_or_default();
+        let (node, address) = (attach.node.as_ref(), address_of(attach));
         let has_session = node.is_some_and(|it| {
             it.filters.0.iter().any(|(key, _)| {
                 key.text()
@@ -393,15 +417,18 @@ impl Dialect for ServiceBus {
         self.is_spoken |= address == CBS;
         let is_plain =
             !address.contains("://") && node.is_some_and(|it| it.capabilities.is_empty());
-        let is_claimed = self.is_spoken
+        self.is_spoken
             || has_session
             || address.ends_with("/$management")
-            || is_plain && self.is_entity(&scope(address));
-        self.has_served |= is_claimed && address != CBS;
-        is_claimed
+            || is_plain && self.is_entity(&scope(address))
     }
 
     fn take(&mut self, id: LinkId, event: Event, endpoint: &mut Endpoint, out: &mut BytesMut) {
+        let uses_namespace = matches!(&event, Event::Attach(it) if address_of(it) != CBS);
+        if !self.held.is_empty() || uses_namespace && !self.has_served && !self.may_serve() {
+            return self.hold(id, event);
+        }
+        self.has_served |= uses_namespace;
         match (event, self.links.get_mut(&id)) {
             (Event::Attach(attach), _) => {
                 let (call, opening) = (
@@ -468,6 +495,11 @@ impl Dialect for ServiceBus {
             self.logins.check().map_err(|it| it.error())?;
             self.check_tokens(endpoint, out);
         }
+        if !self.held.is_empty() && self.may_serve() {
+            for (id, event) in self.take_held() {
+                self.take(id, event, endpoint, out);
+            }
+        }
         // After one batch, the connection writes before it asks for more.
         let (start, mut from) = (out.len(), 0);
         while let Some((&id, _)) = self.links.range(from..).next() {
@@ -481,10 +513,10 @@ impl Dialect for ServiceBus {
         if has_room && out.len() > start {
             cx.waker().wake_by_ref();
         }
-        while self.unrouted.is_none() || self.may_tell_grants() {
+        while self.unrouted.is_none() || self.may_serve() {
             let held = self.unrouted.take();
             match held.or_else(|| self.work.poll(has_room || self.is_ending, cx)) {
-                Some(done @ Done::Granted(.., Ok(_))) if !self.may_tell_grants() => {
+                Some(done @ Done::Granted(.., Ok(_))) if !self.may_serve() => {
                     self.unrouted = Some(done);
                 }
                 Some(done) => self.tell(done, endpoint, out),
@@ -500,18 +532,21 @@ impl Dialect for ServiceBus {
 
     fn load(&self) -> Load {
         let working_bytes = self.work.bytes + self.sending_bytes;
+        // A token that is still being checked comes before a link.
+        let waits = self.unrouted.is_some() || !self.held.is_empty() && working_bytes == 0;
         Load {
-            working_bytes,
+            working_bytes: working_bytes + self.held_bytes,
             is_busy: working_bytes > 0,
             is_logged_in: self.logins.has_tokens() || self.has_sender,
             has_served: self.has_served,
-            awaits_route: self.unrouted.is_some() && !self.is_routed,
+            awaits_route: waits && !self.is_routed,
             ..Load::default()
         }
     }
 
     fn finish(&mut self) {
         self.is_ending = true;
+        self.take_held();
         for (id, link) in std::mem::take(&mut self.links) {
             match link {
                 Link::Receiver(link) => self.close(id, link, None),

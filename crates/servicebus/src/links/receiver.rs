@@ -11,6 +11,7 @@ use ticketrail_core::{Offset, Right};
 use ticketrail_destinations::patiently;
 use ticketrail_proto::receipt::ShortReceipt;
 use ticketrail_proto::v1;
+use tokio::time::timeout;
 
 use super::Call;
 use crate::delivery::{ACTIVE, Reader};
@@ -22,6 +23,8 @@ use crate::limits::SMALL_BATCH_BYTES_MAX;
 #[derive(Default)]
 pub(crate) struct Batch {
     pub(crate) messages: Vec<(ShortReceipt, Message)>,
+    /// Whether too little of their locks is left, so that they must be released and not sent.
+    pub(crate) is_late: bool,
     /// Whether they are all that a drain gets.
     pub(crate) ends_drain: bool,
     pub(crate) _share: Option<Share>,
@@ -64,14 +67,18 @@ impl Receiver {
             match self.polling.poll(cx)? {
                 Ok(Some((reader, received))) => {
                     self.converting = Call::of(async move {
-                        let messages = reader.locked(received.deliveries, ACTIVE).await;
-                        // Other polls may have filled it since this one began. The share bounds how many wait here.
                         let bytes = received.share.as_ref().map_or(0, Share::amount);
-                        if bytes > SMALL_BATCH_BYTES_MAX {
-                            reader.access.wait_for_output().await;
-                        }
+                        let left = received
+                            .deliveries
+                            .first()
+                            .and_then(|it| it.lease_remaining);
+                        let messages = reader.locked(received.deliveries, ACTIVE).await;
+                        let left = left.and_then(|it| it.try_into().ok()).unwrap_or_default();
                         Batch {
                             messages,
+                            // Other polls may have filled the output since this one began. The share bounds how many wait here.
+                            is_late: bytes > SMALL_BATCH_BYTES_MAX
+                                && !finds_room_in_time(&reader, left).await,
                             ends_drain: false,
                             _share: received.share,
                         }
@@ -87,6 +94,14 @@ impl Receiver {
             }
         }
     }
+}
+
+/// Waits for room in the node's output, until only a quarter of a lock is left.
+async fn finds_room_in_time(reader: &Reader, lock_left: Duration) -> bool {
+    let Some(wait) = lock_left.checked_sub(reader.entity.lock / 4) else {
+        return false;
+    };
+    timeout(wait, reader.access.wait_for_output()).await.is_ok()
 }
 
 async fn long_poll(

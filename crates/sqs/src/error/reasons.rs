@@ -68,6 +68,8 @@ fn kind_of(reason: Reason) -> Kind {
         | DeadLetterNotFound
         | MessageNotFound
         | ScheduleNotFound
+        | ShardNotFound
+        | ShardNotReady
         | ProducerExists
         | NamespaceNotEmpty
         | QueueNotEmpty

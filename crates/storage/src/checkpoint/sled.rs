@@ -1,7 +1,7 @@
 //! The checkpoint store backed by sled. No other module uses sled.
 //!
 //! It uses one tree, one writer, and one atomic flush per write. It uses neither merge operators nor the background flusher,
-//! which aborts the process on an error. Panics inside sled become errors.
+//! which aborts the process on an error, nor batches, which leave each emptied leaf in memory and on disk for ever. Panics inside sled become errors.
 
 use std::io;
 use std::path::Path;
@@ -29,8 +29,8 @@ const LOCK_WAIT_MAX: Duration = Duration::from_secs(5);
 /// How long closing is waited for.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(5);
 const LOCK_POLL: Duration = Duration::from_millis(5);
-/// The maximum rows in one batch. sled copies each batch, so this bounds the extra memory.
-const BATCH_ROWS: usize = 4_096;
+/// How many rows `clear` removes between two flushes.
+const CLEARED_ROWS_MAX: usize = 4_096;
 
 /// A checkpoint store backed by a sled database in one folder.
 pub struct SledCheckpoint {
@@ -70,33 +70,34 @@ impl SledCheckpoint {
         guarded("read", || self.db().get(META_KEY))
     }
 
-    /// Applies a batch. None of it is on disk before the next flush.
-    fn apply(&self, batch: sled::Batch) -> Result<(), CheckpointError> {
-        guarded("write", || self.db().apply_batch(batch))
+    /// Stores or removes a value, and returns the one before. The change is not on disk before the next flush.
+    fn set(
+        &self,
+        key: &[u8],
+        value: Option<&[u8]>,
+    ) -> Result<Option<sled::InlineArray>, CheckpointError> {
+        guarded("write", || match value {
+            Some(value) => self.db().insert(key, value),
+            None => self.db().remove(key),
+        })
     }
 
-    /// Writes everything that was applied since the last flush, atomically.
+    /// Writes everything that was set since the last flush, atomically.
     fn flush(&self) -> Result<(), CheckpointError> {
         guarded("flush", || self.db().flush().map(|_| ()))
     }
 
     fn remove_some_rows(&self) -> Result<bool, CheckpointError> {
-        let mut batch = sled::Batch::default();
-        let mut found = 0;
-        // The iterator must be dropped before the flush, because dropping its handle to sled flushes too.
-        let mut iterator = self.db().scan_prefix([ROW_PREFIX]);
-        while found < BATCH_ROWS
-            && let Some((key, _)) = guarded("read", || iterator.next().transpose())?
-        {
-            batch.remove(key);
-            found += 1;
+        // The iterator must be dropped before the removals, because dropping its handle to sled flushes too.
+        let keys: Vec<_> = guarded("read", || {
+            let keys = self.db().scan_prefix([ROW_PREFIX]).keys();
+            keys.take(CLEARED_ROWS_MAX).collect()
+        })?;
+        for key in &keys {
+            self.set(key, None)?;
         }
-        drop(iterator);
-        if found > 0 {
-            self.apply(batch)?;
-            self.flush()?;
-        }
-        Ok(found > 0)
+        self.flush()?;
+        Ok(!keys.is_empty())
     }
 }
 
@@ -122,29 +123,18 @@ impl CheckpointStore for SledCheckpoint {
 
     fn write(&mut self, changes: &Changes, meta: Bytes) -> Result<(), CheckpointError> {
         self.is_unfinished = true;
-        let mut tally = rows::tally_of(self.stored_meta()?.as_deref())?;
-        let mut batch = sled::Batch::default();
-        for (count, (key, value)) in changes.iter().enumerate() {
-            if count > 0 && count.is_multiple_of(BATCH_ROWS) {
-                // Remove the metadata until the last batch: if a batch fails, sled still flushes on close, and that partial write must fail its check.
-                batch.remove(META_KEY);
-                self.apply(std::mem::take(&mut batch))?;
-            }
-            let stored_key = [&[ROW_PREFIX], key].concat();
-            if let Some(old) = guarded("read", || self.db().get(&stored_key))? {
+        // The metadata is missing until the end: if a step fails, sled still flushes on close, and that partial write must fail its check.
+        let mut tally = rows::tally_of(self.set(META_KEY, None)?.as_deref())?;
+        for (key, value) in changes.iter() {
+            let stored = value.map(|value| rows::seal(key, value));
+            if let Some(old) = self.set(&[&[ROW_PREFIX], key].concat(), stored.as_deref())? {
                 tally.remove(key, &old);
             }
-            match value {
-                Some(value) => {
-                    let stored = rows::seal(key, value);
-                    tally.add(key, &stored);
-                    batch.insert(stored_key, stored);
-                }
-                None => batch.remove(stored_key),
+            if let Some(stored) = &stored {
+                tally.add(key, stored);
             }
         }
-        batch.insert(META_KEY, rows::seal_meta(tally, &meta));
-        self.apply(batch)?;
+        self.set(META_KEY, Some(&rows::seal_meta(tally, &meta)))?;
         self.flush()?;
         self.is_unfinished = false;
         Ok(())
@@ -153,9 +143,7 @@ impl CheckpointStore for SledCheckpoint {
     fn clear(&mut self) -> Result<(), CheckpointError> {
         // Remove the metadata first: rows left behind by a crash then fail the tally check, and are never mistaken for a valid state.
         self.is_unfinished = true;
-        let mut batch = sled::Batch::default();
-        batch.remove(META_KEY);
-        self.apply(batch)?;
+        self.set(META_KEY, None)?;
         self.flush()?;
         while self.remove_some_rows()? {}
         self.is_unfinished = false;
@@ -330,10 +318,10 @@ mod tests {
         let path = folder.path().join("checkpoint");
         let rows = filled(&path);
         let checkpoint = SledCheckpoint::open(&path).unwrap();
-        let mut batch = sled::Batch::default();
-        batch.insert([ROW_PREFIX, 1], rows::seal(&[1], b"new"));
-        batch.remove(META_KEY);
-        checkpoint.apply(batch).unwrap();
+        checkpoint.set(META_KEY, None).unwrap();
+        let new = rows::seal(&[1], b"new");
+        checkpoint.set(&[ROW_PREFIX, 1], Some(&new)).unwrap();
+
         let killed = folder.path().join("killed");
         for file in files(&path) {
             let copy = killed.join(file.strip_prefix(&path).unwrap());
@@ -372,6 +360,30 @@ mod tests {
         assert_eq!(died.status.signal(), Some(libc::SIGABRT), "{died:?}");
         let expected = (Some(Bytes::from_static(b"meta")), rows());
         assert_eq!(read_all(&path).unwrap(), expected);
+    }
+
+    #[test]
+    fn removed_rows_leave_no_leaves_behind() {
+        const ROWS: u32 = 1_000;
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("checkpoint");
+        let key = |number: u32| number.to_be_bytes().to_vec();
+        let mut checkpoint = SledCheckpoint::open(&path).unwrap();
+        // Like the ids of queues and of audit entries, keys only grow.
+        for first in (ROWS..=20 * ROWS).step_by(ROWS as usize) {
+            let removed = (first - ROWS..first).map(|number| (key(number), None));
+            let added = (first..first + ROWS).map(|number| (key(number), Some(vec![1])));
+            let changes = removed.chain(added).collect();
+            checkpoint.write(&changes, Bytes::new()).unwrap();
+        }
+        drop(checkpoint);
+
+        let checkpoint = SledCheckpoint::open(&path).unwrap();
+        let mut rows = 0;
+        checkpoint.for_each_row(&mut |_, _| rows += 1).unwrap();
+        let leaves_read = checkpoint.db().stats().cache.cache_misses;
+        assert_eq!(rows, ROWS);
+        assert!(leaves_read <= 10, "{leaves_read}");
     }
 
     #[test]

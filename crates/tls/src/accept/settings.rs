@@ -182,6 +182,16 @@ impl Checked {
             );
             return Err(refusal(new, &why));
         }
+        // Another node may have this node's host as a further name. A node that moves keeps its subject.
+        if let Some((found, expected)) = host_of(new.leaf()).zip(host_of(before))
+            && found != expected
+            && new.leaf().subject != before.subject
+        {
+            let why = format!(
+                "is for the host `{found}`, but the one in use is for `{expected}`: is it another node's? {RESTART}"
+            );
+            return Err(refusal(new, &why));
+        }
         Ok(())
     }
 
@@ -209,6 +219,12 @@ impl Checked {
         );
         Err(refusal(new, &why))
     }
+}
+
+/// The node's host, if the certificate is from Ticketrail's own CA: see [`limits::NODE_SUBJECT`].
+fn host_of(certificate: &Certificate) -> Option<&String> {
+    let is_own = certificate.subject.starts_with(limits::NODE_SUBJECT);
+    certificate.names.get(2).filter(|_| is_own)
 }
 
 /// Checks the replacement of a certificate that only clients verify, such as a public one.

@@ -5,6 +5,7 @@ mod openssl;
 
 use std::fs;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use ticketrail_tls::{
@@ -14,6 +15,7 @@ use ticketrail_tls::{
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
 
 const NAMES: [&str; 3] = [CLUSTER_NAME, NODE_NAME, "a.example"];
 
@@ -264,6 +266,25 @@ async fn a_node_with_a_public_certificate_shows_its_own_to_a_node_that_joins() {
         issuers,
         expected.map(|(used_for, name)| (used_for, name.to_owned()))
     );
+}
+
+#[tokio::test]
+async fn a_node_does_not_wait_behind_the_handshakes_of_relayed_clients() {
+    const TUNNELS: usize = 300;
+    let ours = Authority::new();
+    let node = Arc::new(Certificates::new(settings(&ours.node(), &ours.pem)).unwrap());
+    let (mut relays, mut accepted) = (JoinSet::new(), JoinSet::new());
+    for _ in 0..TUNNELS {
+        let ((here, there), relay, owner) = (duplex(1 << 16), node.clone(), node.clone());
+        relays.spawn(async move { relay.connect_node(here, NodeProtocol::Tunnel).await });
+        accepted.spawn(async move { owner.accept_node(there).await });
+    }
+    // By then all of them wait for their turn.
+    let (_, protocol) = accepted.join_next().await.unwrap().unwrap().unwrap();
+    assert_eq!(protocol, NodeProtocol::Tunnel);
+    assert_eq!(meet(&node, &node).await, [Ok(()), Ok(())]);
+    while accepted.try_join_next().is_some() {}
+    assert!(accepted.len() > TUNNELS / 10, "{}", accepted.len());
 }
 
 #[tokio::test]

@@ -5,6 +5,15 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use ticketrail_views::text::units::{parse_bytes, parse_duration};
 
+#[derive(Debug, Args)]
+pub(crate) struct ArchiveArgs {
+    /// In a cluster with several shards: only this one
+    #[arg(long, value_name = "NAME", global = true)]
+    pub(crate) shard: Option<String>,
+    #[command(subcommand)]
+    pub(crate) verb: Archive,
+}
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum Archive {
     /// Begin to archive, or change the settings of the archive

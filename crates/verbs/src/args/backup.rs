@@ -12,14 +12,19 @@ use super::audit::{Past, parse_past};
 /// The backup is consistent and contains everything that was confirmed before it began. A follower among the endpoints creates it. The
 /// leader creates it only if there is no such follower.
 ///
-/// The backup is verified when it is complete. A directory without the file `manifest` is not a backup. A backup that fails or is
-/// interrupted removes the files that it wrote.
+/// The backup is verified when it is complete. A backup that fails or is interrupted removes the files that it wrote, unless it is
+/// killed. A backup without the file `manifest` is incomplete; with several shards, that file is `main/manifest`.
+///
+/// --timeout does not limit the wait for a node's data: a node may be silent for up to two minutes.
 #[derive(Debug, Clone, Args)]
 #[command(subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 pub struct Backup {
     /// The directory to write to. It must be empty or not exist yet
     #[arg(long, value_name = "DIR", required = true)]
     pub to: Option<PathBuf>,
+    /// In a cluster with several shards: only this one. Otherwise the backup has a directory for each
+    #[arg(long, value_name = "NAME")]
+    pub shard: Option<String>,
     #[command(subcommand)]
     pub verb: Option<BackupVerb>,
 }

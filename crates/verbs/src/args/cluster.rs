@@ -2,7 +2,16 @@
 
 use std::net::SocketAddr;
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
+
+#[derive(Debug, Args)]
+pub(crate) struct InShard {
+    /// Only this shard. If the cluster has several, a command about one node needs it
+    #[arg(long, global = true, value_name = "NAME")]
+    pub(crate) shard: Option<String>,
+    #[command(subcommand)]
+    pub(crate) verb: Cluster,
+}
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cluster {
@@ -44,7 +53,6 @@ pub(crate) enum Cluster {
     /// Close a client's connection
     ///
     /// The client may connect again: to keep it out, revoke its login. An AMQP client's unacknowledged messages are requeued at once.
-    /// Other clients see a broken network.
     #[command(after_help = "Example:\n  ticketrail cluster disconnect 10.0.0.7:51234")]
     Disconnect {
         /// The client's address, `host:port`, as `cluster clients` shows it

@@ -20,6 +20,9 @@ pub(crate) struct Init {
     /// settings. By default they form a new cluster
     #[arg(long)]
     pub(crate) join: bool,
+    /// The shard of the nodes, unless that is `main`. With --join they found it if the cluster has no such shard, and else join it
+    #[arg(long, value_name = "NAME")]
+    pub(crate) shard: Option<String>,
     /// Require TLS and authentication. Creates a certificate authority (CA), puts a certificate and a private key into each node's file,
     /// writes the token of the first user to admin.token, and the key behind SQS's access keys to ticketrail-signing.key. With --join,
     /// uses the cluster's CA, users and key

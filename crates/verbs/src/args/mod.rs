@@ -50,7 +50,7 @@ use clap_complete::Shell;
 
 use crate::failure::{EXIT_CODES, Failure};
 
-pub(crate) use archive::{Archive, EnableArchive};
+pub(crate) use archive::{Archive, ArchiveArgs, EnableArchive};
 pub(crate) use audit::Audit;
 pub use audit::Past;
 pub use backup::{Backup, BackupVerb, Restore};
@@ -61,7 +61,7 @@ pub(crate) use certificate::{
     CaStep, Certificate, ClientCertificate, CreateCertificates, NodeFiles, RenewCertificates,
     Validity,
 };
-pub(crate) use cluster::{Cluster, TlsChange};
+pub(crate) use cluster::{Cluster, InShard, TlsChange};
 pub(crate) use consent::Consent;
 pub(crate) use console::Console;
 pub(crate) use context::Contexts;
@@ -185,8 +185,7 @@ pub(crate) enum Verb {
     Whoami,
     Audit(Audit),
     /// Show the cluster, and change its members and its TLS policy
-    #[command(subcommand)]
-    Cluster(Cluster),
+    Cluster(InShard),
     /// Create, renew and show the TLS certificates of nodes and clients
     #[command(subcommand)]
     Certificate(Certificate),
@@ -207,8 +206,7 @@ pub(crate) enum Verb {
     #[command(subcommand)]
     Shard(Shard),
     /// Keep a continuous backup and the old messages of streams in object storage
-    #[command(subcommand)]
-    Archive(Archive),
+    Archive(ArchiveArgs),
     /// Measure a cluster: messages per second, latency, CPU
     #[command(subcommand)]
     Bench(Bench),

@@ -6,7 +6,8 @@ use clap::Subcommand;
 pub(crate) enum Shard {
     /// Add a group of new nodes to the cluster, to own namespaces
     ///
-    /// Start those nodes first, like a cluster of their own, and with `serve --shard NAME`.
+    /// Start those nodes first, like a cluster of their own, and with `serve --shard NAME`. After a restore of that shard or of `main`, this
+    /// attaches the shard again.
     #[command(after_help = "Example:\n  ticketrail shard create events --peer 10.0.0.4:7500")]
     Create {
         /// The name
@@ -23,5 +24,8 @@ pub(crate) enum Shard {
     Remove {
         /// The name
         name: String,
+        /// Its nodes are gone for good, and there is no backup: give up its namespaces with all their messages
+        #[arg(long)]
+        lost: bool,
     },
 }

@@ -5,6 +5,7 @@ pub(crate) mod consent;
 mod own_namespace;
 pub(crate) mod rights;
 pub(crate) mod secret;
+mod shards;
 
 use std::time::Duration;
 
@@ -49,7 +50,8 @@ impl Context {
 
     /// A client of a single node. Its calls fail at once if the node is unreachable.
     pub(crate) fn client_of(&self, endpoint: &str, timeout: Duration) -> Result<Client, Error> {
-        overview::client_of(&self.client, endpoint, self.global.timeout.min(timeout))
+        let client = overview::client_of(&self.client, endpoint, self.global.timeout.min(timeout))?;
+        Ok(client.with_shard(self.client.shard()))
     }
 
     /// Prints a verb's result: a sentence for people, or an object for programs.

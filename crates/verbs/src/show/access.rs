@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use prost_types::Timestamp;
 use serde_json::{Value, json};
-use ticketrail_client::LoginActivity;
 use ticketrail_client::proto::{AccessCount, GetLoginActivityResponse};
+use ticketrail_views::audit::Logins;
 use ticketrail_views::json::text;
 use ticketrail_views::text::units::show_count;
 
@@ -24,7 +24,7 @@ pub(crate) type Subject = [String; 5];
 
 /// Sums, over all nodes, the counts that `list` selects from each node's response. The most recently seen total comes last.
 pub(crate) fn totals(
-    activity: &LoginActivity,
+    activity: &Logins,
     list: impl Fn(&GetLoginActivityResponse) -> &Vec<AccessCount>,
 ) -> Vec<Total> {
     let mut totals: BTreeMap<Subject, Total> = BTreeMap::new();
@@ -66,15 +66,14 @@ pub(crate) fn order(time: Option<Timestamp>) -> Option<(i64, i32)> {
 }
 
 /// The time since which the counts are complete: the latest start of any responding node, since a restart resets a node's counts.
-pub(crate) fn complete_since(activity: &LoginActivity) -> String {
+pub(crate) fn complete_since(activity: &Logins) -> String {
     let starts = activity.nodes.iter().map(|node| node.since);
     second(starts.max_by_key(|since| order(*since)).flatten().as_ref())
 }
 
 /// Says which nodes are missing from the sums, if any are.
-pub(crate) fn silent(activity: &LoginActivity) -> Option<String> {
-    let nodes = activity.silent.iter().map(|id| format!("node {id}"));
-    let nodes = nodes.collect::<Vec<_>>().join(" and ");
+pub(crate) fn silent(activity: &Logins) -> Option<String> {
+    let nodes = name(&activity.silent_names().join(" and "));
     (!nodes.is_empty())
         .then(|| format!("warning: {nodes} did not answer, so this may be incomplete"))
 }
@@ -136,12 +135,12 @@ mod tests {
             refusals,
             ..GetLoginActivityResponse::default()
         };
-        let activity = LoginActivity {
+        let activity = Logins {
             nodes: vec![
                 node(1, vec![refused("a", 2, 5, 9), refused("b", 1, 7, 7)]),
                 node(2, vec![refused("a", 3, 1, 6)]),
             ],
-            silent: vec![3],
+            silent: vec![(String::new(), 3)],
         };
         let totals = totals(&activity, |node| &node.refusals);
         let counts: Vec<_> = totals.iter().map(|total| total.count.clone()).collect();

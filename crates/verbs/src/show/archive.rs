@@ -128,6 +128,19 @@ pub(crate) fn text(status: &ArchiveStatus, nodes: &[KnownNode<'_>], now: SystemT
     format!("{}\n\n{}{failures}", pairs(&rows), lines(&of_nodes))
 }
 
+/// The lines of `cluster status` for the work that fails on a node. They leave the cause to `archive status`.
+pub(crate) fn remarks(node: &KnownNode<'_>) -> Vec<String> {
+    let failures = own(node).into_iter().flat_map(|own| &own.failures);
+    Vec::from_iter(failures.map(|it| {
+        format!(
+            "warning: on node {}, the archive's {} fails since {}: see `ticketrail archive status`",
+            node.node_id,
+            it.work.replace('_', " "),
+            second(it.since.as_ref())
+        )
+    }))
+}
+
 fn own<'a>(node: &KnownNode<'a>) -> Option<&'a ArchiveStatus> {
     node.own?.archive.as_ref()
 }
@@ -158,12 +171,16 @@ pub(crate) fn json(status: &ArchiveStatus) -> Value {
     })
 }
 
-pub(crate) fn node_json(node: &KnownNode<'_>) -> Value {
-    let own = own(node);
-    let failures = own.iter().flat_map(|own| &own.failures);
+pub(crate) fn failures_json(node: &KnownNode<'_>) -> Value {
+    let failures = own(node).into_iter().flat_map(|own| &own.failures);
     let failures = failures.map(
         |it| json!({ "work": it.work, "since": time(it.since.as_ref()), "message": it.message }),
     );
+    failures.collect()
+}
+
+pub(crate) fn node_json(node: &KnownNode<'_>) -> Value {
+    let own = own(node);
     json!({
         "node_id": node.node_id,
         "answers": node.own.is_some(),
@@ -171,7 +188,7 @@ pub(crate) fn node_json(node: &KnownNode<'_>) -> Value {
         "bytes_written": own.map(|it| it.bytes_written),
         "bytes_read": own.map(|it| it.bytes_read),
         "bytes_to_fetch": own.map(|it| it.bytes_to_fetch),
-        "failures": failures.collect::<Value>(),
+        "failures": failures_json(node),
     })
 }
 

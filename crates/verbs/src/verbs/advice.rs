@@ -26,7 +26,7 @@ const SPEAK_FOR: [(&str, &[&str]); 41] = [
     ("invocation/secret", &["login", "user"]),
     ("verbs/user", &["user"]),
     ("backup.rs", &["backup", "restore"]),
-    ("restore_point.rs", &["restore"]),
+    ("restore", &["restore"]),
     ("verbs/bench", &["bench"]),
     ("verbs/binding", &["binding"]),
     ("verbs/cancel", &["cancel"]),

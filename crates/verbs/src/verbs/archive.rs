@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use ticketrail_client::Client;
 use ticketrail_client::proto::{
     ArchiveFault, ArchiveSettings, ArchiveStatus, EnableArchiveRequest, VerifyArchiveRequest,
 };
@@ -10,7 +11,7 @@ use ticketrail_views::overview::{Answers, KnownNode};
 use ticketrail_views::text::units::{count_of, show_bytes};
 
 use super::cluster::status;
-use crate::args::{Archive, EnableArchive};
+use crate::args::{Archive, ArchiveArgs, EnableArchive};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::show::{self, archive};
@@ -19,13 +20,63 @@ const PROGRESS: &str = "{spinner} {bar:30} {bytes} of about {total_bytes}   {byt
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 const NONE: &str = "this cluster has no archive";
 
-pub(super) async fn run(context: &Context, verb: Archive) -> Result {
-    match verb {
-        Archive::Enable(args) => enable(context, args).await,
-        Archive::Status => show_status(context).await,
-        Archive::Verify { repair } => verify(context, repair).await,
-        Archive::Disable { wait } => disable(context, wait).await,
+pub(super) async fn run(context: &Context, args: ArchiveArgs) -> Result {
+    let only = args.shard.as_deref();
+    let done = match args.verb {
+        Archive::Enable(args) => {
+            let request = request(args);
+            let enable = async |it: &Context| enable(it, request.clone()).await;
+            context.in_each_shard(only, enable).await
+        }
+        Archive::Status => {
+            let are_on = context.in_each_shard(only, show_status).await?;
+            if are_on.contains(&true) && are_on.contains(&false) {
+                let text =
+                    "not every shard has the archive: run `ticketrail archive enable URL` again";
+                return Err(Failure::Unwell(text.to_owned()));
+            }
+            return Ok(());
+        }
+        Archive::Verify { repair } => {
+            let verify = async |it: &Context| verify(it, repair).await;
+            context.in_each_shard(only, verify).await
+        }
+        Archive::Disable { wait } => {
+            let disable = async |it: &Context| disable(it, wait).await;
+            context.in_each_shard(only, disable).await
+        }
+    };
+    done.map(drop)
+}
+
+/// Gives a shard the archive of `main`, if that has one and the shard has none. Returns its URL then.
+pub(super) async fn extend_to(client: &Client, shard: &str) -> Result<Option<String>> {
+    let archive_of =
+        async |name| Ok::<_, Failure>(client.with_shard(name).cluster().await?.archive);
+    let Some(of_main) = archive_of("main").await?.filter(|it| !it.is_disabling) else {
+        return Ok(None);
+    };
+    if archive_of(shard).await?.is_some() {
+        return Ok(None);
     }
+    let request = EnableArchiveRequest {
+        url: of_main.url,
+        settings: of_main.settings,
+        keep_half_of_disk: false,
+    };
+    let enabled = client.with_shard(shard).enable_archive(request).await?;
+    Ok(Some(enabled.url))
+}
+
+/// Prints a result, with the name of its shard if there are several.
+fn done(context: &Context, sentence: &str, object: &Value) -> Result {
+    let Some(shard) = context.shard() else {
+        return context.done(sentence, object);
+    };
+    let mut object = object.clone();
+    object["shard"] = json!(shard);
+    let sentence = sentence.replace("this cluster", "this shard");
+    context.done(&format!("shard `{shard}`:\n{sentence}\n"), &object)
 }
 
 pub(super) fn request(args: EnableArchive) -> EnableArchiveRequest {
@@ -43,14 +94,14 @@ pub(super) fn request(args: EnableArchive) -> EnableArchiveRequest {
     }
 }
 
-async fn enable(context: &Context, args: EnableArchive) -> Result {
-    let status = context.client.enable_archive(request(args)).await?;
+async fn enable(context: &Context, request: EnableArchiveRequest) -> Result {
+    let status = context.client.enable_archive(request).await?;
     let sentence = format!(
         "the archive is at {}\n{}",
         show::name(&status.url),
         archive::settings(&status).join("\n")
     );
-    context.done(&sentence, &archive::json(&status))
+    done(context, &sentence, &archive::json(&status))
 }
 
 /// The archive as the most up-to-date node sees it.
@@ -58,19 +109,20 @@ fn newest(answers: &Answers) -> Result<Option<&ArchiveStatus>> {
     Ok(status::newest(answers)?.archive.as_ref())
 }
 
-async fn show_status(context: &Context) -> Result {
+/// Returns whether there is an archive.
+async fn show_status(context: &Context) -> Result<bool> {
     let answers = status::ask_members(context).await;
     let Some(status) = newest(&answers)? else {
         let sentence = format!("{NONE}; begin one with: ticketrail archive enable URL");
-        return context.done(&sentence, &json!({ "state": "off" }));
+        return done(context, &sentence, &json!({ "state": "off" })).map(|()| false);
     };
     let (nodes, now) = (answers.nodes(), status::now(status::newest(&answers)?));
     let mut object = archive::json(status);
     object["nodes"] = nodes.iter().map(archive::node_json).collect();
-    context.done(&archive::text(status, &nodes, now), &object)?;
+    done(context, &archive::text(status, &nodes, now), &object)?;
     let own = answers.seen().filter_map(|it| it.archive.as_ref());
     match own.flat_map(|it| &it.failures).count() {
-        0 => Ok(()),
+        0 => Ok(true),
         _ => Err(Failure::Unwell("some work on the archive fails".to_owned())),
     }
 }
@@ -113,7 +165,7 @@ async fn verify(context: &Context, repair: bool) -> Result {
         false => archive::faults(&faults),
     };
     let object = json!({ "bytes": bytes, "faults": faults.iter().map(archive::fault_json).collect::<Value>() });
-    context.done(&sentence, &object)?;
+    done(context, &sentence, &object)?;
     let remedy = match repair {
         true if nodes.len() == 1 => "put them back from a copy of the bucket",
         true => "put them back from a copy of the bucket; for a pack, also try with another leader",
@@ -206,7 +258,8 @@ async fn disable(context: &Context, wait: bool) -> Result {
             "the archive is off once all members have fetched their messages; keep the bucket until then: see `ticketrail archive status`"
         }
     };
-    context.done(
+    done(
+        context,
         sentence,
         &json!({ "state": if is_off { "off" } else { "disabling" }, "unchanged": unchanged }),
     )

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use prost_types::Timestamp;
 use ticketrail_client::Error;
-use ticketrail_client::proto::{AccessCount, AuditEntry, ListAuditEntriesRequest};
+use ticketrail_client::proto::{AccessCount, ListAuditEntriesRequest};
+use ticketrail_views::audit::{Entry, Log, Logins};
 use ticketrail_views::json::text;
-use ticketrail_views::json::user::audit_entry_json;
 use ticketrail_views::text::units::show_count;
 use tokio::time::sleep;
 
+use super::cluster::shards::require_all;
 use crate::args::{Audit, By, Past};
 use crate::failure::Result;
 use crate::invocation::Context;
@@ -19,11 +20,10 @@ use crate::show::access::{self, Total, order};
 use crate::show::{self, name, or_dash, second};
 
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
-const PAGE_SIZE_MAX: u32 = 1_000;
-/// The maximum number of entries that the cluster keeps.
+/// The maximum number of entries that a shard keeps.
 pub(super) const ENTRIES_MAX: u32 = 100_000;
 /// The initial column widths for --follow. They fit usual values, since the titles are printed before later entries are known.
-const FOLLOW_WIDTHS: [usize; 7] = [20, 12, 21, 17, 12, 24, 0];
+const FOLLOW_WIDTHS: [usize; 8] = [20, 8, 12, 21, 17, 12, 24, 0];
 
 pub(super) async fn run(context: &Context, args: &Audit) -> Result {
     let global = &context.global;
@@ -54,9 +54,11 @@ async fn time(context: &Context, past: Option<Past>) -> Result<Option<Timestamp>
     })
 }
 
-async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRequest) -> Result {
+async fn changes(context: &Context, args: &Audit, filter: ListAuditEntriesRequest) -> Result {
+    let mut log = Log::new(&context.client);
     // One extra entry shows whether any are left out.
-    let (mut entries, kept_since) = newest(context, filter.clone(), args.limit + 1).await?;
+    let page = log.newest(filter.clone(), args.limit + 1).await?;
+    let (mut entries, kept_since, mut silent) = (page.entries, page.kept_since, page.silent);
     let is_cut = entries.len() > args.limit as usize;
     entries.truncate(args.limit as usize);
     let mut columns = args.follow.then_some(Columns(FOLLOW_WIDTHS));
@@ -76,51 +78,46 @@ async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRe
         });
     }
     if !args.follow {
-        return Ok(());
+        return require_all(silent.keys());
     }
-    let mut outage = Outage::default();
+    tell_silent(&BTreeMap::new(), &silent);
+    let (mut outage, mut needs_titles) = (Outage::default(), entries.is_empty());
     loop {
-        let needs_titles = entries.is_empty() && filter.after_number == 0;
-        let numbers = entries.iter().map(|entry| entry.number);
-        filter.after_number = numbers.fold(filter.after_number, u64::max);
         sleep(FOLLOW_EVERY).await;
-        let found = outage.tolerate(newest(context, filter.clone(), ENTRIES_MAX).await)?;
-        entries = found.map(|(entries, _)| entries).unwrap_or_default();
-        print(context, &entries, needs_titles, columns.as_mut())?;
+        let Some(page) = outage.tolerate(log.newest(filter.clone(), ENTRIES_MAX).await)? else {
+            continue;
+        };
+        print(context, &page.entries, needs_titles, columns.as_mut())?;
+        needs_titles &= page.entries.is_empty();
+        tell_silent(&silent, &page.silent);
+        silent = page.silent;
     }
 }
 
-/// A limited number of entries, newest first; and since when entries are kept, if older ones were dropped.
-pub(super) async fn newest(
-    context: &Context,
-    mut request: ListAuditEntriesRequest,
-    most: u32,
-) -> Result<(Vec<AuditEntry>, Option<Timestamp>), Error> {
-    request.page_size = Some(most.min(PAGE_SIZE_MAX));
-    let mut entries = Vec::new();
-    loop {
-        let page = context.client.audit_page(request.clone()).await?;
-        entries.extend(page.entries);
-        if page.next_page_token.is_empty() || entries.len() >= most as usize {
-            return Ok((entries, page.kept_since));
-        }
-        request.page_token = page.next_page_token;
+/// Names the shards that have fallen silent, each with the reason.
+fn tell_silent(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) {
+    for (shard, why) in now.iter().filter(|(it, _)| !before.contains_key(*it)) {
+        show::remark(&format!(
+            "warning: the entries of shard `{}` follow when it answers: {why}",
+            name(shard)
+        ));
     }
 }
 
 fn print(
     context: &Context,
-    newest_first: &[AuditEntry],
+    newest_first: &[Entry],
     with_titles: bool,
     columns: Option<&mut Columns>,
 ) -> Result {
     let entries = newest_first.iter().rev();
     if context.show.is_json() {
-        return context.json_lines(entries.map(audit_entry_json));
+        return context.json_lines(entries.map(Entry::json));
     }
-    let rows = entries.map(|entry| {
+    let rows = entries.map(|Entry { shard, entry }| {
         [
             second(entry.time.as_ref()),
+            name(shard),
             or_dash(name(&entry.user)),
             or_dash(name(&entry.address)),
             or_dash(name(&entry.action)),
@@ -134,6 +131,7 @@ fn print(
     });
     let titles = [
         "TIME",
+        "SHARD",
         "USER",
         "FROM",
         "ACTION",
@@ -144,25 +142,29 @@ fn print(
     let rows: Vec<_> = rows.collect();
     let table = match columns {
         Some(columns) => columns.table(titles, &rows),
-        None => show::table_of(&titles, &rows, &["DETAIL"]),
+        None => show::table_of(&titles, &rows, &["SHARD", "DETAIL"]),
     };
     print_table(context, &table, with_titles)
 }
 
 /// The widths of a table that is printed in parts. They only grow.
-struct Columns([usize; 7]);
+struct Columns([usize; 8]);
 
 impl Columns {
-    fn table(&mut self, titles: [&str; 7], rows: &[[String; 7]]) -> String {
+    fn table(&mut self, titles: [&str; 8], rows: &[[String; 8]]) -> String {
         for row in rows {
             for (width, cell) in self.0.iter_mut().zip(row) {
                 *width = cell.chars().count().max(*width);
             }
         }
-        let line = |row: &[String; 7]| {
-            let cells = row.iter().zip(self.0);
+        let is_shown = |place: usize| {
+            titles[place] != "SHARD" || rows.iter().any(|row| !row[place].is_empty())
+        };
+        let line = |row: &[String; 8]| {
+            let cells = row.iter().zip(self.0).enumerate();
             let cells: Vec<_> = cells
-                .map(|(cell, width)| format!("{cell:width$}"))
+                .filter(|(place, _)| is_shown(*place))
+                .map(|(_, (cell, width))| format!("{cell:width$}"))
                 .collect();
             cells.join("   ").trim_end().to_owned()
         };
@@ -190,7 +192,7 @@ fn tell_cut(context: &Context, args: &Audit) {
 }
 
 async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequest) -> Result {
-    let mut activity = context.client.login_activity(&filter.user).await?;
+    let mut activity = Logins::ask(&context.client, &filter.user).await?;
     let (mut told, mut told_silent) = (BTreeMap::new(), None);
     let (mut is_first, mut has_titles, mut outage) = (true, false, Outage::default());
     loop {
@@ -233,7 +235,7 @@ async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequ
         }
         (is_first, told_silent) = (false, silent);
         sleep(FOLLOW_EVERY).await;
-        let again = outage.tolerate(context.client.login_activity(&filter.user).await)?;
+        let again = outage.tolerate(Logins::ask(&context.client, &filter.user).await)?;
         activity = again.unwrap_or(activity);
     }
 }

@@ -1,4 +1,4 @@
-//! `ticketrail health`: checks the health of every endpoint.
+//! `ticketrail health`: checks the health of every endpoint, and of every shard.
 
 use std::time::{Duration, Instant};
 
@@ -6,14 +6,17 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{GetClusterResponse, PublishesRefused};
 use ticketrail_client::{Client, Error, HealthOf};
+use ticketrail_views::overview::Answers;
 use tokio::time::sleep;
 
-use super::cluster::refused_json;
+use super::cluster::status::node_timeout;
+use super::cluster::{refused_json, shards};
 use crate::args::Health;
 use crate::contexts;
 use crate::failure::{Failure, Result, tls_advice};
 use crate::invocation::Context;
 use crate::invocation::rights::is_shut_out;
+use crate::show;
 
 /// The timeout per node: a health check should answer quickly.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,6 +30,14 @@ struct HealthReport {
     refuses: Option<PublishesRefused>,
     /// Why the node is unhealthy, if it reports a reason.
     why: Option<String>,
+    /// Whether the node tells this client about the cluster.
+    shows_cluster: bool,
+}
+
+/// The health of one of several shards.
+struct ShardReport {
+    name: String,
+    why_not_ready: Option<String>,
 }
 
 pub(super) async fn run(context: &Context, args: Health) -> Result {
@@ -35,13 +46,23 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
         false => (HealthOf::Readiness, "ready"),
     };
     let until = Instant::now() + context.global.timeout;
-    let mut said = look(context, of).await;
-    while args.wait && said.iter().any(|one| !one.is_well()) && Instant::now() < until {
+    // The admin socket reaches no other shard, which says nothing about its health.
+    let with_shards = !args.endpoints_only && !context.global.endpoints.starts_with("unix:");
+    let (said, shards) = loop {
+        let said = look(context, of).await;
+        let shards = match with_shards && said.iter().any(|one| one.shows_cluster) {
+            true => look_at_shards(context).await,
+            false => Vec::new(),
+        };
+        let is_well = said.iter().all(HealthReport::is_well)
+            && shards.iter().all(|one| one.why_not_ready.is_none());
+        if is_well || !args.wait || Instant::now() >= until {
+            break (said, shards);
+        }
         sleep(LOOK_EVERY).await;
-        said = look(context, of).await;
-    }
+    };
     let hints = hints(context, &said);
-    let see = match said.iter().all(|one| one.is_well() || one.fails_tls()) {
+    let see = match shards.is_empty() && said.iter().all(|one| one.is_well() || one.fails_tls()) {
         true => "TLS failed",
         false => "see `ticketrail cluster status`, and the log of the node",
     };
@@ -60,6 +81,21 @@ pub(super) async fn run(context: &Context, args: Health) -> Result {
         context.done(&sentence, &object)?;
         if !one.is_well() {
             unwell.push(one.endpoint);
+        }
+    }
+    for ShardReport {
+        name,
+        why_not_ready: why,
+    } in shards
+    {
+        let shard = format!("shard `{}`", show::name(&name));
+        let object = json!({ "shard": name, "ready": why.is_none(), "why_not_well": why });
+        match why {
+            None => context.done(&format!("{shard} is ready"), &object)?,
+            Some(why) => {
+                context.done(&format!("{shard} is not ready: {why}"), &object)?;
+                unwell.push(shard);
+            }
         }
     }
     match unwell.as_slice() {
@@ -92,6 +128,7 @@ async fn look(context: &Context, of: HealthOf) -> Vec<HealthReport> {
             Ok(client) => ask(&client, of).await,
             Err(error) => (Err(error), None),
         };
+        let shows_cluster = seen.is_some();
         let (refuses, why) = match (&is_well, seen) {
             (Ok(true), Some(seen)) => (seen.publishes_refused, None),
             (_, seen) => (None, seen.map(|seen| seen.why_not_well)),
@@ -101,9 +138,40 @@ async fn look(context: &Context, of: HealthOf) -> Vec<HealthReport> {
             is_well,
             refuses,
             why: why.filter(|why| !why.is_empty()),
+            shows_cluster,
         }
     });
     join_all(asked).await
+}
+
+async fn look_at_shards(context: &Context) -> Vec<ShardReport> {
+    let shards = shards::to_show(context).await;
+    let asked = shards.iter().map(async |shard| ShardReport {
+        name: shard.name().to_owned(),
+        why_not_ready: why_not_ready(&shard.ask(node_timeout(context)).await),
+    });
+    join_all(asked).await
+}
+
+/// A shard is ready if it has a leader, and none of its nodes is known to be down or unhealthy.
+fn why_not_ready(answers: &Answers) -> Option<String> {
+    let Some(newest) = answers.newest() else {
+        let why = answers
+            .first_error()
+            .map(|it| format!(": {}", it.message()));
+        return Some(format!("no node answers{}", why.unwrap_or_default()));
+    };
+    if newest.leader_node_id == 0 {
+        return Some("it has no leader".to_owned());
+    }
+    answers.nodes().iter().find_map(|node| match node.error {
+        Some(error) => Some(format!(
+            "node {} is down: {}",
+            node.node_id,
+            error.message()
+        )),
+        None => Some(show::node::not_well(node.node_id, node.why_not_well?)),
+    })
 }
 
 async fn ask(client: &Client, of: HealthOf) -> (Result<bool, Error>, Option<GetClusterResponse>) {

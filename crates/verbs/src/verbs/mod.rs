@@ -76,12 +76,17 @@ async fn run_with_advice(arguments: Arguments, server: Server) -> Result {
     };
     // `login` uses the credentials that were typed, so a hint about the stored login would mislead.
     let has_own_login = matches!(arguments.verb, Verb::Login(_));
+    let shard = match &arguments.verb {
+        Verb::Cluster(args) => args.shard.clone().unwrap_or_default(),
+        _ => String::new(),
+    };
     let mut global = arguments.global.clone();
     let Err(failure) = dispatch(arguments, server, &mut global.namespace).await else {
         return Ok(());
     };
     let (failure, global) = match Context::new(global.clone()) {
         Ok(context) => {
+            let context = context.with_client(context.client.with_shard(shard));
             let failure = suggest::explained(&context, failure, of_verb).await;
             let failure = match has_own_login {
                 true => failure,

@@ -1,14 +1,23 @@
 //! `ticketrail namespace ...`
 
+use std::time::Duration;
+
+use futures::future::join_all;
 use serde_json::{Value, json};
 use ticketrail_client::{Labelled, Labels, proto};
+use ticketrail_views::json::node::in_shard;
+use ticketrail_views::overview::several_shards;
 use ticketrail_views::text::units::{show_bytes, show_count};
+use tokio::time::timeout;
 
 use crate::args::{Namespace, Quota};
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::queues::labels;
 use crate::show;
+
+/// How long a shard may take to show that it answers.
+const SHARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(context: &Context, verb: Namespace) -> Result {
     match verb {
@@ -34,10 +43,14 @@ async fn create(context: &Context, name: String, shard: Option<String>, labels: 
         Some(shard) => Some(context.client.place_namespace(&name, shard).await?),
         None => None,
     };
-    let mut response = context
-        .client
-        .create_namespace_with_labels(&name, labels)
-        .await?;
+    let created = context.client.create_namespace_with_labels(&name, labels);
+    let mut response = created.await.map_err(|error| match placed {
+        Some(_) => Failure::Unwell(format!(
+            "namespace `{name}` belongs to its shard now, which has not confirmed it: {}\n  run the same command again",
+            error.message()
+        )),
+        None => error.into(),
+    })?;
     response.already_existed &= placed.is_none_or(|it| it.already_existed);
     let sentence = match response.already_existed {
         true => format!("namespace `{name}` exists already{also}"),
@@ -51,35 +64,66 @@ async fn create(context: &Context, name: String, shard: Option<String>, labels: 
 
 async fn list(context: &Context) -> Result {
     let namespaces = context.client.list_namespaces().await?;
+    let shards = several_shards(&context.client).await?;
+    let silent = join_all(shards.iter().map(|it| is_silent(context, it, &namespaces))).await;
     let mut rows = Vec::new();
     for namespace in namespaces {
         tell_quota(context, &namespace);
+        let place = shards.iter().position(|it| owns(it, &namespace));
+        let (shard, is_silent) = place.map_or(("", false), |it| (&shards[it].name, silent[it]));
         if context.show.is_json() {
-            context.show.json(&object(&namespace))?;
+            let mut object = in_shard(object(&namespace), shard);
+            if place.is_some() {
+                object["available"] = (!is_silent).into();
+            }
+            context.show.json(&object)?;
         } else {
             rows.push([
                 show::name(&namespace.name),
+                show::name(shard),
+                show::only_if(is_silent, || "unavailable".to_owned()),
                 show::labels::in_short(&namespace.labels),
             ]);
         }
     }
     if !context.show.is_json() {
+        let titles = ["NAME", "SHARD", "STATE", "LABELS"];
         context
             .show
-            .line(&show::table_of(&["NAME", "LABELS"], &rows, &["LABELS"]))?;
+            .line(&show::table_of(&titles, &rows, &titles[1..]))?;
     }
     Ok(())
 }
 
+fn owns(shard: &proto::Shard, namespace: &proto::Namespace) -> bool {
+    shard.namespaces.contains(&namespace.name)
+}
+
+/// The namespaces of a silent shard are listed with only their names. So are some old ones, so the shard is then asked again.
+async fn is_silent(context: &Context, shard: &proto::Shard, listed: &[proto::Namespace]) -> bool {
+    let mut owned = listed.iter().filter(|it| owns(shard, it));
+    let Some(bare) = owned.find(|it| it.created_at.is_none()) else {
+        return false;
+    };
+    match timeout(SHARD_TIMEOUT, context.client.get_namespace(&bare.name)).await {
+        Ok(answer) => answer.is_err_and(|error| error.is_retryable()),
+        Err(_) => true,
+    }
+}
+
 async fn show(context: &Context, name: &str) -> Result {
     let namespace = context.client.get_namespace(name).await?;
+    let shards = several_shards(&context.client).await?;
+    let shard = shards.iter().find(|it| owns(it, &namespace));
     let mut pairs = vec![("name", show::name(&namespace.name))];
+    pairs.extend(shard.map(|it| ("shard", show::name(&it.name))));
     let created = show::time(namespace.created_at.as_ref());
     pairs.extend(created.map(|created| ("created", created)));
     let limited = limits(&namespace).filter(|(.., limit)| limit != "none");
     pairs.extend(limited.map(|(what, used, limit)| (what, format!("{used} of {limit}"))));
     pairs.extend(show::labels::pairs(&namespace.labels));
-    context.done(&show::pairs(&pairs), &object(&namespace))
+    let object = in_shard(object(&namespace), shard.map_or("", |it| &it.name));
+    context.done(&show::pairs(&pairs), &object)
 }
 
 fn object(namespace: &proto::Namespace) -> Value {

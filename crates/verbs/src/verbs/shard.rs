@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use ticketrail_client::proto;
 
+use super::archive;
 use crate::args::Shard;
 use crate::failure::Result;
 use crate::invocation::Context;
@@ -15,8 +16,11 @@ pub(super) async fn run(context: &Context, verb: Shard) -> Result {
     match verb {
         Shard::Create { name, peer } => create(context, &name, &peer).await,
         Shard::List => list(context).await,
-        Shard::Remove { name } => {
-            context.client.remove_shard(&name).await?;
+        Shard::Remove { name, lost } => {
+            match lost {
+                true => context.client.remove_lost_shard(&name).await?,
+                false => context.client.remove_shard(&name).await?,
+            }
             let sentence = format!("shard `{}` removed; its nodes stop", show::name(&name));
             context.done(&sentence, &json!({ "shard": name }))
         }
@@ -24,15 +28,21 @@ pub(super) async fn run(context: &Context, verb: Shard) -> Result {
 }
 
 async fn create(context: &Context, name: &str, peer: &str) -> Result {
-    let existed = context
-        .client
-        .create_shard(name, peer)
-        .await?
-        .already_existed;
-    let what = if existed { "exists already" } else { "created" };
-    let object = json!({ "shard": name, "already_existed": existed });
+    let answer = context.client.create_shard(name, peer).await?;
+    let (existed, is_back) = (answer.already_existed, answer.attached_again);
+    let what = match (existed, is_back) {
+        (_, true) => "is attached again",
+        (true, _) => "exists already",
+        _ => "created",
+    };
+    let object = json!({ "shard": name, "already_existed": existed, "attached_again": is_back });
     context.done(&format!("shard `{}` {what}", show::name(name)), &object)?;
-    if !existed {
+    let extended = archive::extend_to(&context.client, name).await;
+    let remedy = "the shard is there, but lacks the cluster's archive: correct that, and run this command again";
+    if let Some(url) = extended.map_err(|failure| failure.hint(remedy))? {
+        context.advise(&format!("it archives to {}, too", show::name(&url)));
+    }
+    if !existed && !is_back {
         context.remark(&format!(
             "give it a namespace: ticketrail namespace create NAME --shard {}",
             quoted(name)
@@ -56,7 +66,10 @@ async fn list(context: &Context) -> Result {
         let names = show::or_dash(names.join(", "));
         [
             show::name(&shard.name),
-            show::name(&endpoints.join(",")),
+            match endpoints.is_empty() {
+                true => "not attached since a restore".to_owned(),
+                false => show::name(&endpoints.join(",")),
+            },
             names,
         ]
     }));

@@ -6,7 +6,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use prost::Message;
 use serde::Serialize;
-use ticketrail_client::proto::{Group, PeekRequest, PeekedMessage, Queue, StreamState};
+use ticketrail_client::proto::{
+    Group, PeekRequest, PeekedMessage, PolicyValueStatus, Queue, StreamState,
+};
 use ticketrail_client::{Client, Clock, QueueSettings, QueueStats, Result, StreamPosition};
 use tokio::time::{Instant, timeout_at};
 
@@ -25,6 +27,8 @@ pub struct Limits {
     partition_bytes: Option<u64>,
     /// Whether compaction is turned on.
     compacts: bool,
+    /// Whether a policy's retention begins to apply, from which the stream was exempt while it was only compacted.
+    ends_exemption: bool,
 }
 
 /// A number of messages.
@@ -51,16 +55,34 @@ impl Count {
 }
 
 impl Limits {
-    /// The retention limits that are lower in `new` than in `old`; `None` if there are none.
-    pub fn lowered(old: &QueueSettings, new: &QueueSettings) -> Option<Self> {
+    /// The retention limits that the settings `new` lower in a stream; `None` if there are none.
+    pub fn lowered(stream: &Queue, new: &QueueSettings) -> Option<Self> {
+        let old = stream.settings.as_ref()?;
         let age = |settings: &QueueSettings| duration(settings.max_age.as_ref());
-        let limits = Self {
+        let mut limits = Self {
             messages: lower(old.max_messages, new.max_messages),
             bytes: lower(old.max_bytes, new.max_bytes),
             age: lower(age(old), age(new)),
             partition_bytes: lower(old.max_partition_bytes, new.max_partition_bytes),
             compacts: new.compact && !old.compact,
+            ends_exemption: false,
         };
+        let is_limited_or_uncompacted =
+            limits != Self::default() || new.keep_forever && !new.compact;
+        for value in stream.policy.iter().flat_map(|policy| &policy.values) {
+            match (value.status(), value.name.as_str()) {
+                // A policy's retention wins, so the stream's own value for it deletes nothing.
+                (PolicyValueStatus::Applied, "max_age") => limits.age = None,
+                (PolicyValueStatus::Applied, "max_messages") => limits.messages = None,
+                (PolicyValueStatus::Applied, "max_bytes") => {
+                    (limits.bytes, limits.partition_bytes) = (None, None);
+                }
+                (PolicyValueStatus::Overridden, "max_age" | "max_messages" | "max_bytes") => {
+                    limits.ends_exemption = is_limited_or_uncompacted;
+                }
+                _ => {}
+            }
+        }
         (limits != Self::default()).then_some(limits)
     }
 
@@ -68,18 +90,23 @@ impl Limits {
     /// if they delete nothing. Which messages they choose is not known, so the counts are upper bounds.
     pub fn later(&self, stats: &QueueStats, groups: &[Group]) -> Option<(Count, Vec<Count>)> {
         let applies = self.compacts || self.partition_bytes.is_some_and(|max| max < stats.bytes);
-        let most = stats.kept + stats.held_back;
-        let of_group = |group: &Group| {
-            let unfinished = unfinished(&group.stats.unwrap_or_default()) + stats.held_back;
-            Count(unfinished.min(most), Precision::AtMost)
-        };
-        (applies && most > 0).then(|| {
-            (
-                Count(most, Precision::AtMost),
-                groups.iter().map(of_group).collect(),
-            )
-        })
+        up_to_all(stats, groups).filter(|_| applies)
     }
+}
+
+/// All messages of a stream as an upper bound, and likewise those that each group has not finished. `None` if it is empty.
+fn up_to_all(stats: &QueueStats, groups: &[Group]) -> Option<(Count, Vec<Count>)> {
+    let most = stats.kept + stats.held_back;
+    let of_group = |group: &Group| {
+        let unfinished = unfinished(&group.stats.unwrap_or_default()) + stats.held_back;
+        Count(unfinished.min(most), Precision::AtMost)
+    };
+    (most > 0).then(|| {
+        (
+            Count(most, Precision::AtMost),
+            groups.iter().map(of_group).collect(),
+        )
+    })
 }
 
 /// The new limit, if it is lower than the old one. Zero is ignored, because the cluster refuses it.
@@ -106,6 +133,12 @@ pub async fn forecast(
 ) -> Result<(Count, Vec<Count>)> {
     if let Some(later) = limits.later(stats, groups) {
         return Ok(later);
+    }
+    // A stream shows its policy's values only as text for people, and reading the policy needs a wider permission.
+    if limits.ends_exemption
+        && let Some(all) = up_to_all(stats, groups)
+    {
+        return Ok(all);
     }
     let (name, stream) = (&queue.name, &queue.stream.unwrap_or_default());
     let deadline = may_peek.then(|| Instant::now() + READING_MAX);

@@ -76,7 +76,7 @@ pub static SETTINGS: &[Setting] = &[
     Setting {
         name: "message_ttl", flag: "--message-ttl", owners: &[Queue], field: DurationOrNone(access!(message_ttl)),
         help: "The longest time that a message waits for a consumer, such as 1h, or none. An expired message becomes a dead letter. \
-               Without a dead-letter target it is dropped [default for a new queue: none]",
+               Without a dead-letter target it is dropped. A change affects only new messages [default for a new queue: none]",
         form: form(5, "Messages expire after", "never", ""),
         in_policy: true,
         ..BLANK

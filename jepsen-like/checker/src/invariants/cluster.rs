@@ -23,7 +23,7 @@ pub(super) fn agrees(index: &Index, findings: &mut Findings) {
             continue;
         };
         if leader != 0
-            && let Some((other, before)) = leaders.insert(term, (leader, status))
+            && let Some((other, before)) = leaders.insert((status.shard, term), (leader, status))
             && other != leader
         {
             findings.add(
@@ -33,7 +33,7 @@ pub(super) fn agrees(index: &Index, findings: &mut Findings) {
         }
         // A node that has no digest yet reports the index 0.
         if index != 0
-            && let Some((other, before)) = digests.insert(index, (digest, status))
+            && let Some((other, before)) = digests.insert((status.shard, index), (digest, status))
             && other != digest
         {
             findings.add(

@@ -8,6 +8,7 @@ mod jobs;
 mod leases;
 mod messages;
 mod order;
+mod owners;
 mod partitions;
 mod schedules;
 mod streams;
@@ -65,7 +66,9 @@ pub const INVARIANTS: &[Invariant] = &[
     invariant("after-cancel", jobs::cancel_is_final, "A confirmed cancel is followed by no new delivery."),
     invariant("occurrence", schedules::occurrences, "A schedule publishes only at its times: each once, in order, and not early."),
     invariant("schedule-count", schedules::tallies, "Each occurrence before a schedule's next time has arrived, or is counted as skipped for a reason."),
-    invariant("split-brain", cluster::agrees, "A term has one leader, and all nodes compute the same outcomes."),
+    invariant("second-owner", owners::one_shard, "While a namespace has a queue on one shard, no other shard has that namespace."),
+    invariant("former-owner", owners::is_found, "Every node finds a queue, also if another shard had its namespace before."),
+    invariant("split-brain", cluster::agrees, "A term of a shard has one leader, and all its nodes compute the same outcomes."),
     invariant("crash", cluster::stays_up, "A member with an intact disk does not exit."),
     invariant("client-error", cluster::raises_no_error, "A client gets only the errors after which its program would try again."),
     invariant("no-recovery", cluster::recovers, "After the faults end, every member serves and every queue can be drained."),
@@ -107,7 +110,10 @@ pub(crate) fn untested(index: &Index) -> Vec<&'static str> {
         .messages()
         .any(|(_, _, message)| !message.lookups.is_empty());
     let has_pipeline = in_queue(|rules| rules.pipeline);
+    let has_tenants = in_queue(|rules| rules.namespace.is_some());
     let features = [
+        ("second-owner", has_tenants),
+        ("former-owner", has_tenants),
         ("exactly-once", has_pipeline),
         ("aborted-read", has_pipeline),
         ("torn-transaction", has_pipeline),

@@ -40,14 +40,14 @@ struct Fault<'a> {
     nodes: &'a [u64],
 }
 
-/// The leaders in the order of their terms.
+/// The leaders of each shard, in the order of their terms.
 pub(super) fn leaders(history: &History) -> Vec<Leader<'_>> {
     let mut terms = BTreeMap::new();
     for status in history.operations().iter().filter(|call| call.is_ok()) {
         if let Action::Status { term, leader, .. } = status.action
             && leader != 0
         {
-            let known = terms.entry((term, leader)).or_insert(Leader {
+            let known = terms.entry((status.shard, term, leader)).or_insert(Leader {
                 term,
                 node: leader,
                 status,
@@ -175,6 +175,7 @@ impl<'a> Lanes<'a> {
         let leaders = self.leaders.iter().enumerate();
         for (at, leader) in leaders.filter(|(_, leader)| leader.node == id) {
             let next = self.leaders.get(at + 1);
+            let next = next.filter(|next| next.status.shard == leader.status.shard);
             let end = next.map_or(leader.until, |next| next.status.end.min(leader.until));
             let tip = format!("{name} leads in term {}", leader.term);
             chart.bar("leader", &(leader.status.end..end), 38.0..42.0, &tip);

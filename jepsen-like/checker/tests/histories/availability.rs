@@ -57,3 +57,10 @@ fn the_time_after_a_fault_counts_from_its_end() {
     let row = outages.rows().next().expect("one fault");
     assert_eq!((row.max, row.after_max), (30, 15));
 }
+
+#[test]
+fn the_confirms_of_one_shard_hide_no_gap_of_another() {
+    let story =
+        "publish 1 shard=1; publish 2; fault; publish 3; recover; publish 4; publish 5 shard=1";
+    assert_eq!(rows(&[story]), ["1 kill/leader: median 60, max 60"]);
+}

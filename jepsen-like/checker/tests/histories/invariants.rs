@@ -306,7 +306,30 @@ const SCHEDULE_COUNT: &[&str] = &[
     "schedule; arrive 1 {|late}; tally",
 ];
 
+const SECOND_OWNER: &[&str] = &[
+    "declare namespace=n; publish 1 id=1; publish 2 id=2 shard={1|0}",
+    "declare namespace=n; publish 1 id=1; place shard={1|0}",
+    "declare namespace=n; publish 1 id=1; place shard=1 {|info}",
+    "declare namespace=n; publish 1 id=1; place shard=1 {|early}",
+    "declare namespace=n; publish 1 id=1; place shard=1 {|late}; receive 1; ack 1; drained",
+    "declare namespace=n; publish 1 id=1; declare queue=r namespace={n|m}; publish r:2 id=2 shard=1",
+    // After the drain, the namespace may be deleted and created elsewhere.
+    "declare namespace=n; publish 1 id=1; receive 1; ack 1; {|drained};
+     declare queue=r namespace=n; publish r:2 id=2 shard=1",
+    // Only a message's id shows who has stored it.
+    "declare namespace=n; publish 1 id=1; publish 2 id={2|0} shard=1",
+];
+
+const FORMER_OWNER: &[&str] = &[
+    "declare namespace=n; publish 1 info error={NAMESPACE_NOT_FOUND|NO_LEADER}",
+    "declare namespace=n; receive info error=QUEUE_NOT_FOUND {|early}",
+    "declare namespace=n; {|drained}; count info error=NAMESPACE_NOT_FOUND",
+    "declare namespace=n; publish 1; receive 1; ack 1 info error={NAMESPACE_NOT_FOUND|NO_LEADER}",
+];
+
 const SPLIT_BRAIN: &[&str] = &[
+    "status leader=1; status leader=2 shard={0|1}",
+    "status digest=1; status digest=2 shard={0|1}",
     "status leader=1; status leader=2 term={1|2}",
     "status leader=1; status leader={2|0}",
     "status digest=1; status digest=2 index={100|200}",
@@ -345,6 +368,8 @@ const CASES: &[(&str, &[&str])] = &[
     ("after-cancel", AFTER_CANCEL),
     ("occurrence", OCCURRENCE),
     ("schedule-count", SCHEDULE_COUNT),
+    ("second-owner", SECOND_OWNER),
+    ("former-owner", FORMER_OWNER),
     ("split-brain", SPLIT_BRAIN),
     ("crash", CRASH),
     ("client-error", CLIENT_ERROR),

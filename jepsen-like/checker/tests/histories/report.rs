@@ -65,5 +65,5 @@ fn the_first_violations_appear_among_their_surroundings() {
 fn an_invariant_of_an_unused_feature_is_not_tested() {
     let keyed = PUBLISH.replace('7', r#"7,"key":1"#);
     let untested = |publish| page(&[("ok", publish)]).matches("not tested").count();
-    assert_eq!([untested(PUBLISH), untested(&keyed)], [17, 16]);
+    assert_eq!([untested(PUBLISH), untested(&keyed)], [19, 18]);
 }

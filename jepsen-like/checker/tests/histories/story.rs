@@ -59,7 +59,7 @@ fn line(start: u64, step: &str) -> Option<String> {
         }
     }
     let action = action(verb, &messages);
-    let mut operation = json!({"client": 1, "node": 1, "start": start, "end": start + 5, "outcome": "ok", "error": "", "action": action});
+    let mut operation = json!({"client": 1, "node": 1, "shard": 0, "start": start, "end": start + 5, "outcome": "ok", "error": "", "action": action});
     for (name, text) in fields {
         let value = text.parse().unwrap_or_else(|_| json!(text));
         assert!(set(&mut operation, name, &value) > 0, "{step}: {name}?");
@@ -88,7 +88,7 @@ fn action(verb: &str, messages: &[(&str, u64)]) -> Value {
         "plan" => json!({"command": "", "cluster": "", "nemeses": []}),
         "declare" => {
             json!({"queue": "q", "rules": {"retains": null, "stream": null, "from": null, "max_deliveries": null, "scheduled": false,
-                "partition": false, "duplicates": false, "key_batches": false, "repeats_work": false, "pipeline": false, "expects": []}})
+                "partition": false, "duplicates": false, "key_batches": false, "repeats_work": false, "pipeline": false, "namespace": null, "expects": []}})
         }
         "publish" => json!({"items": items}),
         "receive" => json!({"queue": "q", "deliveries": seen}),
@@ -114,6 +114,7 @@ fn action(verb: &str, messages: &[(&str, u64)]) -> Value {
             &|_, n| json!({"schedule": "s", "due": 100 * n, "published_at": 100 * n, "id": n})
         )),
         "redrive" => json!({"queue": "q"}),
+        "place" => json!({"namespace": "n"}),
         "enable" => json!({"name": "b"}),
         "disable" => json!({"name": "b", "grace": 0}),
         "drained" => json!({"queue": "q", "before": null, "trimmed": 0}),

@@ -24,6 +24,15 @@ fn assert_lacks(evidence: &str, reason: &str, story: &str) {
 }
 
 #[test]
+fn a_namespace_must_come_back_on_another_shard() {
+    assert_void(
+        "and then on another",
+        "plan; place; declare namespace=n; publish 1 id=1; receive 1; ack 1; drained;
+         declare queue=r namespace=n; publish r:2 id=2 shard={0|1}; receive 2 queue=r; ack r:2; drained queue=r",
+    );
+}
+
+#[test]
 fn a_run_must_be_complete() {
     assert_void("no plan", "{|plan}; declare; drained");
     assert_void("no queue", "plan; {|declare; drained}");

@@ -35,13 +35,14 @@ pub(super) fn change(dice: &mut Dice, catalog: &Catalog) -> ChangeCatalog {
     let last = catalog.row.as_ref().map_or(0, |it| it.last_shard.0);
     let shard = ShardId((last + 1).saturating_sub(dice.below(3) as u32));
     let namespace = (*dice.pick(&NAMESPACES)).to_owned();
-    match dice.below(12) {
-        0..3 => ChangeCatalog::Add(Shard {
-            name: (*dice.pick(&["a", "b", "main", ""])).to_owned(),
-            cluster_id: (7 + dice.below(4)).into(),
-            hash_seed: dice.below(2),
-            ..Shard::default()
-        }),
+    let group = |dice: &mut Dice| Shard {
+        name: (*dice.pick(&["a", "b", "main", ""])).to_owned(),
+        cluster_id: (7 + dice.below(4)).into(),
+        hash_seed: dice.below(2),
+        ..Shard::default()
+    };
+    match dice.below(14) {
+        0..3 => ChangeCatalog::Add(group(dice)),
         3 => ChangeCatalog::Remove(shard),
         4 => ChangeCatalog::SetNodes(SetNodes {
             shard,
@@ -57,6 +58,11 @@ pub(super) fn change(dice: &mut Dice, catalog: &Catalog) -> ChangeCatalog {
                 placement,
             })
         }
+        11 | 12 => ChangeCatalog::Attach(Shard {
+            id: shard,
+            nodes_index: dice.below(3),
+            ..group(dice)
+        }),
         _ => ChangeCatalog::Copy(copy_for_no_shard()),
     }
 }

@@ -266,7 +266,7 @@ fn cluster() -> Vec<Line> {
         call!(Cluster.verify_archive, VerifyArchiveRequest {}).needs(&[Admin]),
         call!(Cluster.create_shard, CreateShardRequest { name: "tr.events", peer_address: "127.0.0.1:1" }).needs(&[Admin]),
         call!(Cluster.remove_shard, RemoveShardRequest { name: "events" }).needs(&[Admin]),
-        call!(Cluster.list_shards, ListShardsRequest {}).needs(&[Admin]),
+        call!(Cluster.list_shards, ListShardsRequest {}).needs(&[]),
         call!(Cluster.place_namespace, PlaceNamespaceRequest { name: "clicks", shard: "main" }).needs(&[Admin]),
         first_of!(Cluster.backup, BackupRequest {}).needs(&[Backup]),
     ]

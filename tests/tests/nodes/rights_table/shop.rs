@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use prost_types::FileDescriptorSet;
-use ticketrail_proto::PUBLIC_DESCRIPTORS;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
@@ -14,6 +13,7 @@ use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_proto::v1::user_service_client::UserServiceClient;
 use ticketrail_proto::v1::*;
+use ticketrail_proto::{PUBLIC_DESCRIPTORS, SHARD_METADATA};
 use tonic::metadata::AsciiMetadataValue;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
@@ -71,14 +71,23 @@ pub(super) fn rights_on_names() -> Vec<Right> {
     Right::all().filter(|one| !one.is_cluster_wide()).collect()
 }
 
-/// The metadata `authorization` of each call, if it has any.
-#[derive(Clone, Debug)]
-pub(super) struct Token(Option<AsciiMetadataValue>);
+/// The metadata of each call.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Token {
+    authorization: Option<AsciiMetadataValue>,
+    shard: Option<AsciiMetadataValue>,
+}
 
 impl Interceptor for Token {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(value) = self.0.clone() {
-            request.metadata_mut().insert("authorization", value);
+        let Self {
+            authorization,
+            shard,
+        } = self.clone();
+        for (key, value) in [("authorization", authorization), (SHARD_METADATA, shard)] {
+            if let Some(value) = value {
+                request.metadata_mut().insert(key, value);
+            }
         }
         Ok(request)
     }
@@ -103,23 +112,33 @@ pub(super) struct Scene {
 }
 
 pub(super) struct Shop {
-    cluster: Cluster,
+    _nodes: (Cluster, Option<Cluster>),
+    direct: Channel,
+    /// To a node of another shard, which the callers then use.
+    relay: Option<Channel>,
     /// The builder's. It is none of the callers, so what it makes is nobody's own.
     scene: Scene,
-    users: BTreeMap<Who, Connection>,
+    users: BTreeMap<Who, Token>,
 }
 
 impl Shop {
-    pub(super) async fn open() -> Self {
+    pub(super) async fn open(is_relayed: bool) -> Self {
         let cluster = Cluster::start(1).await;
-        let anonymous = Connection::new(cluster.channel(0), Token(None));
+        let relay = match is_relayed {
+            true => Some(cluster.add_shard("relay").await),
+            false => None,
+        };
+        let anonymous = Connection::new(cluster.channel(0), Token::default());
         let admin = permissions(&Who::With(vec![Right::Admin]));
-        let builder = create_user(&cluster, &anonymous, "builder", admin).await;
+        let builder = create_user(&anonymous, "builder", admin).await;
+        let builder = Connection::new(cluster.channel(0), builder);
         let mut users = UserServiceClient::new(builder.clone());
         let close = with!(DeleteUserRequest { name: "anonymous" });
         users.delete_user(close).await.unwrap();
         let mut shop = Self {
-            cluster,
+            direct: cluster.channel(0),
+            relay: relay.as_ref().map(|it| it.channel(0)),
+            _nodes: (cluster, relay),
             scene: Scene {
                 connection: builder,
                 message: MessageReference::default(),
@@ -128,7 +147,7 @@ impl Shop {
                 secret_id: String::new(),
                 receipt: Bytes::new(),
             },
-            users: BTreeMap::from([(Who::Anonymous, anonymous)]),
+            users: BTreeMap::from([(Who::Anonymous, Token::default())]),
         };
         shop.build_anew().await;
         shop
@@ -138,13 +157,18 @@ impl Shop {
         if !self.users.contains_key(who) {
             let name = format!("caller {}", self.users.len());
             let builder = &self.scene.connection;
-            let user = create_user(&self.cluster, builder, &name, permissions(who)).await;
+            let user = create_user(builder, &name, permissions(who)).await;
             self.users.insert(who.clone(), user);
         }
         let mut scene = self.scene.clone();
-        scene.connection = self.users[who].clone();
+        let mut token = self.users[who].clone();
+        scene.connection = Connection::new(self.direct.clone(), token.clone());
         if with_receipt {
             scene.receipt = self.lend_a_delivery(&scene.connection).await;
+        }
+        if let Some(relay) = self.relay.clone() {
+            token.shard = Some(AsciiMetadataValue::from_static("main"));
+            scene.connection = Connection::new(relay, token);
         }
         scene
     }
@@ -373,13 +397,8 @@ fn permissions(who: &Who) -> Vec<Permission> {
     rights.into_iter().map(one).collect()
 }
 
-/// Makes a user, and a connection that logs in as that user.
-async fn create_user(
-    cluster: &Cluster,
-    by: &Connection,
-    name: &str,
-    permissions: Vec<Permission>,
-) -> Connection {
+/// Makes a user, and returns its login.
+async fn create_user(by: &Connection, name: &str, permissions: Vec<Permission>) -> Token {
     let create = with!(CreateUserRequest {
         name: name,
         permissions: permissions,
@@ -388,7 +407,10 @@ async fn create_user(
     let mut users = UserServiceClient::new(by.clone());
     let token = users.create_user(create).await.unwrap().into_inner().token;
     let value = format!("Bearer {token}").parse().unwrap();
-    Connection::new(cluster.channel(0), Token(Some(value)))
+    Token {
+        authorization: Some(value),
+        shard: None,
+    }
 }
 
 async fn receive_one(user: &Connection) -> Delivery {

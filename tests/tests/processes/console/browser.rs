@@ -11,7 +11,7 @@ use fantoccini::wd::{WebDriverCompatibleCommand, WindowHandle};
 use fantoccini::{Client, ClientBuilder, Locator};
 use serde_json::{Value, json};
 use ticketrail_tests::cluster::program::profile_folder;
-use ticketrail_tests::cluster::until;
+use ticketrail_tests::cluster::{ports, until};
 
 use crate::examples::run;
 
@@ -105,7 +105,9 @@ impl Browser {
     /// Opens the console that is there.
     pub(super) async fn open(kit: &Kit, home: &str) -> Self {
         let mut driver = Command::new("setpriv");
-        driver.args(["--pdeathsig", "TERM", "chromedriver", "--port=0"]);
+        // With port 0 it takes a port that is free for IPv6, and exits if that is in use for IPv4.
+        let port = format!("--port={}", ports::free());
+        driver.args(["--pdeathsig", "TERM", "chromedriver", &port]);
         let mut driver = driver.stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(driver.stdout.take().unwrap()).lines();
         let port = lines.find_map(|line| {

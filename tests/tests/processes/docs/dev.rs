@@ -33,10 +33,11 @@ const CONSOLE: u16 = 90;
 
 /// A running `ticketrail dev`; it stops its nodes when this is dropped.
 pub(crate) struct Dev {
-    _process: Child,
+    command: Command,
+    process: Child,
     keys: ChildStdin,
     lines: Lines<BufReader<ChildStdout>>,
-    base_port: u16,
+    pub(crate) base_port: u16,
     /// What it said when it started.
     pub(crate) banner: Vec<String>,
 }
@@ -59,11 +60,24 @@ impl Dev {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true);
+        Self::run(command, base_port).await
+    }
+
+    /// Quits it, and starts it with the same folder and ports.
+    pub(crate) async fn start_again(mut self) -> Self {
+        self.keys.write_all(b"q\n").await.unwrap();
+        let ended = timeout(PATIENCE, self.process.wait()).await.unwrap();
+        assert!(ended.unwrap().success());
+        Self::run(self.command, self.base_port).await
+    }
+
+    async fn run(mut command: Command, base_port: u16) -> Self {
         let mut process = command.spawn().unwrap();
         let output = BufReader::new(process.stdout.take().unwrap());
         let mut dev = Self {
             keys: process.stdin.take().unwrap(),
-            _process: process,
+            command,
+            process,
             lines: output.lines(),
             base_port,
             banner: Vec::new(),

@@ -482,8 +482,8 @@ impl Asking {
     /// The nodes are no new shard, so an upgraded cluster refuses them for another reason.
     async fn shards(&mut self) {
         let mut cluster = self.clients.cluster.clone();
-        let for_no_shard = |answer: Result<(), Status>| match answer {
-            Err(status) if Refused::from(&status).reason == "INVALID_FIELD" => Ok(()),
+        let allowing = |reason: &str, answer: Result<(), Status>| match answer {
+            Err(status) if Refused::from(&status).reason == reason => Ok(()),
             answer => answer,
         };
         let listed = cluster.list_shards(ListShardsRequest {}).await;
@@ -493,11 +493,19 @@ impl Asking {
             name: "events",
             peer_address: peer
         }));
-        self.expect(5, "a shard", for_no_shard(created.await.map(drop)));
+        self.expect(
+            5,
+            "a shard",
+            allowing("SHARD_NOT_READY", created.await.map(drop)),
+        );
         let removed = cluster
             .remove_shard(with!(RemoveShardRequest { name: "events" }))
             .await;
-        self.expect(1, "removing no shard", for_no_shard(removed.map(drop)));
+        self.expect(
+            1,
+            "removing no shard",
+            allowing("SHARD_NOT_FOUND", removed.map(drop)),
+        );
         let placed = cluster.place_namespace(with!(PlaceNamespaceRequest {
             name: "default",
             shard: "main"

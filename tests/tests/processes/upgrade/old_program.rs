@@ -50,7 +50,11 @@ impl OldProgram {
 
     /// Runs a part of it, which checks its own answers; what it printed.
     pub(crate) async fn run(&self, cluster: &Cluster, part: &str) -> String {
-        let output = self.output(cluster, part).await;
+        self.run_at(&cluster.endpoints(), part).await
+    }
+
+    pub(crate) async fn run_at(&self, endpoints: &str, part: &str) -> String {
+        let output = self.output(endpoints, part).await;
         assert!(
             output.status.success(),
             "{part}: {}",
@@ -61,16 +65,16 @@ impl OldProgram {
 
     /// Runs a part that must fail; its error.
     pub(crate) async fn fails(&self, cluster: &Cluster, part: &str) -> String {
-        let output = self.output(cluster, part).await;
+        let output = self.output(&cluster.endpoints(), part).await;
         assert!(!output.status.success(), "{part} succeeded");
         String::from_utf8(output.stderr).unwrap()
     }
 
-    async fn output(&self, cluster: &Cluster, part: &str) -> Output {
+    async fn output(&self, endpoints: &str, part: &str) -> Output {
         let mut command = tokio::process::Command::new(&self.python);
         command.arg(&self.source).arg(part).kill_on_drop(true);
         command.env("PYTHONPATH", &self.packages);
-        command.env("TICKETRAIL_NODES", cluster.endpoints());
+        command.env("TICKETRAIL_NODES", endpoints);
         tokio::time::timeout(secs(90), command.output())
             .await
             .unwrap()

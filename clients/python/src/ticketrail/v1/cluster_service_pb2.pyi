@@ -1931,15 +1931,18 @@ class Shard(google.protobuf.message.Message):
     NAME_FIELD_NUMBER: builtins.int
     NODES_FIELD_NUMBER: builtins.int
     NAMESPACES_FIELD_NUMBER: builtins.int
+    IS_OWN_FIELD_NUMBER: builtins.int
     name: builtins.str
     """Its name."""
+    is_own: builtins.bool
+    """The node that answers belongs to it."""
     @property
     def nodes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ShardNode]:
-        """Its members, by id."""
+        """Its members, by id. After a restore of `main` it has none, until it is attached again."""
 
     @property
     def namespaces(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """Its namespaces, by name."""
+        """Its namespaces in which the caller has any right, by name."""
 
     def __init__(
         self,
@@ -1947,8 +1950,9 @@ class Shard(google.protobuf.message.Message):
         name: builtins.str = ...,
         nodes: collections.abc.Iterable[global___ShardNode] | None = ...,
         namespaces: collections.abc.Iterable[builtins.str] | None = ...,
+        is_own: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["name", b"name", "namespaces", b"namespaces", "nodes", b"nodes"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["is_own", b"is_own", "name", b"name", "namespaces", b"namespaces", "nodes", b"nodes"]) -> None: ...
 
 global___Shard = Shard
 
@@ -1987,7 +1991,7 @@ class CreateShardRequest(google.protobuf.message.Message):
     NAME_FIELD_NUMBER: builtins.int
     PEER_ADDRESS_FIELD_NUMBER: builtins.int
     name: builtins.str
-    """1..255 bytes."""
+    """1..63 lowercase letters, digits, `-` or `_`."""
     peer_address: builtins.str
     """The address for other nodes of any of its members, as `host:port`."""
     def __init__(
@@ -2007,14 +2011,18 @@ class CreateShardResponse(google.protobuf.message.Message):
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
     ALREADY_EXISTED_FIELD_NUMBER: builtins.int
+    ATTACHED_AGAIN_FIELD_NUMBER: builtins.int
     already_existed: builtins.bool
     """It was that before."""
+    attached_again: builtins.bool
+    """It is attached again, after a restore."""
     def __init__(
         self,
         *,
         already_existed: builtins.bool = ...,
+        attached_again: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["already_existed", b"already_existed"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["already_existed", b"already_existed", "attached_again", b"attached_again"]) -> None: ...
 
 global___CreateShardResponse = CreateShardResponse
 
@@ -2025,14 +2033,18 @@ class RemoveShardRequest(google.protobuf.message.Message):
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
     NAME_FIELD_NUMBER: builtins.int
+    LOST_FIELD_NUMBER: builtins.int
     name: builtins.str
     """Its name."""
+    lost: builtins.bool
+    """Gives up its namespaces with all their messages. The shard must not answer."""
     def __init__(
         self,
         *,
         name: builtins.str = ...,
+        lost: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["name", b"name"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["lost", b"lost", "name", b"name"]) -> None: ...
 
 global___RemoveShardRequest = RemoveShardRequest
 

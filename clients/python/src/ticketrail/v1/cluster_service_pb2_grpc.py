@@ -261,26 +261,29 @@ class ClusterServiceServicer(object):
 
     def CreateShard(self, request, context):
         """Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
-        A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+        After a restore of that shard or of `main`, it attaches the group again. A call that was interrupted can be repeated.
 
-        Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
-        until all nodes run release 0.5.0.
+        The other calls of this service concern the shard of the node that answers. With the metadata `ticketrail-shard: NAME`, they go to a
+        node of that shard. With several shards, Backup, EnableArchive and DisableArchive need it; SetTlsPolicy is for all shards.
+
+        Errors: SHARD_NOT_READY if those nodes are not such a group, or the one that they replace still answers; NO_LEADER if they do not
+        answer; NOT_YET until all nodes run release 0.5.0.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def RemoveShard(self, request, context):
-        """Removes a shard that owns no namespace. Its nodes then stop.
+        """Removes a shard that owns no namespace, or one that is lost. Its nodes then stop.
 
-        Errors: INVALID_FIELD.
+        Errors: SHARD_NOT_FOUND; SHARD_NOT_READY.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListShards(self, request, context):
-        """Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`.
+        """Lists the shards as this node knows them, with their nodes and namespaces. A cluster begins with one, `main`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -289,7 +292,7 @@ class ClusterServiceServicer(object):
     def PlaceNamespace(self, request, context):
         """Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
 
-        Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+        Errors: SHARD_NOT_FOUND; SHARD_NOT_READY if another shard has the namespace.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -172,26 +172,29 @@ class ClusterServiceStub:
         ticketrail.v1.cluster_service_pb2.CreateShardResponse,
     ]
     """Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
-    A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+    After a restore of that shard or of `main`, it attaches the group again. A call that was interrupted can be repeated.
 
-    Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
-    until all nodes run release 0.5.0.
+    The other calls of this service concern the shard of the node that answers. With the metadata `ticketrail-shard: NAME`, they go to a
+    node of that shard. With several shards, Backup, EnableArchive and DisableArchive need it; SetTlsPolicy is for all shards.
+
+    Errors: SHARD_NOT_READY if those nodes are not such a group, or the one that they replace still answers; NO_LEADER if they do not
+    answer; NOT_YET until all nodes run release 0.5.0.
     """
 
     RemoveShard: grpc.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.RemoveShardRequest,
         ticketrail.v1.cluster_service_pb2.RemoveShardResponse,
     ]
-    """Removes a shard that owns no namespace. Its nodes then stop.
+    """Removes a shard that owns no namespace, or one that is lost. Its nodes then stop.
 
-    Errors: INVALID_FIELD.
+    Errors: SHARD_NOT_FOUND; SHARD_NOT_READY.
     """
 
     ListShards: grpc.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.ListShardsRequest,
         ticketrail.v1.cluster_service_pb2.ListShardsResponse,
     ]
-    """Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`."""
+    """Lists the shards as this node knows them, with their nodes and namespaces. A cluster begins with one, `main`."""
 
     PlaceNamespace: grpc.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.PlaceNamespaceRequest,
@@ -199,7 +202,7 @@ class ClusterServiceStub:
     ]
     """Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
 
-    Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+    Errors: SHARD_NOT_FOUND; SHARD_NOT_READY if another shard has the namespace.
     """
 
 class ClusterServiceAsyncStub:
@@ -351,26 +354,29 @@ class ClusterServiceAsyncStub:
         ticketrail.v1.cluster_service_pb2.CreateShardResponse,
     ]
     """Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
-    A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+    After a restore of that shard or of `main`, it attaches the group again. A call that was interrupted can be repeated.
 
-    Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
-    until all nodes run release 0.5.0.
+    The other calls of this service concern the shard of the node that answers. With the metadata `ticketrail-shard: NAME`, they go to a
+    node of that shard. With several shards, Backup, EnableArchive and DisableArchive need it; SetTlsPolicy is for all shards.
+
+    Errors: SHARD_NOT_READY if those nodes are not such a group, or the one that they replace still answers; NO_LEADER if they do not
+    answer; NOT_YET until all nodes run release 0.5.0.
     """
 
     RemoveShard: grpc.aio.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.RemoveShardRequest,
         ticketrail.v1.cluster_service_pb2.RemoveShardResponse,
     ]
-    """Removes a shard that owns no namespace. Its nodes then stop.
+    """Removes a shard that owns no namespace, or one that is lost. Its nodes then stop.
 
-    Errors: INVALID_FIELD.
+    Errors: SHARD_NOT_FOUND; SHARD_NOT_READY.
     """
 
     ListShards: grpc.aio.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.ListShardsRequest,
         ticketrail.v1.cluster_service_pb2.ListShardsResponse,
     ]
-    """Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`."""
+    """Lists the shards as this node knows them, with their nodes and namespaces. A cluster begins with one, `main`."""
 
     PlaceNamespace: grpc.aio.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.PlaceNamespaceRequest,
@@ -378,7 +384,7 @@ class ClusterServiceAsyncStub:
     ]
     """Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
 
-    Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+    Errors: SHARD_NOT_FOUND; SHARD_NOT_READY if another shard has the namespace.
     """
 
 class ClusterServiceServicer(metaclass=abc.ABCMeta):
@@ -562,10 +568,13 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.cluster_service_pb2.CreateShardResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.CreateShardResponse]]:
         """Adds a shard: a group of new nodes that will own whole namespaces. Its nodes must run with this name as their setting `shard`.
-        A call that was interrupted can be repeated. All other calls of this service concern the shard of the node that answers.
+        After a restore of that shard or of `main`, it attaches the group again. A call that was interrupted can be repeated.
 
-        Errors: INVALID_FIELD if those nodes are not such a group, or the cluster has an archive; NO_LEADER if they do not answer; NOT_YET
-        until all nodes run release 0.5.0.
+        The other calls of this service concern the shard of the node that answers. With the metadata `ticketrail-shard: NAME`, they go to a
+        node of that shard. With several shards, Backup, EnableArchive and DisableArchive need it; SetTlsPolicy is for all shards.
+
+        Errors: SHARD_NOT_READY if those nodes are not such a group, or the one that they replace still answers; NO_LEADER if they do not
+        answer; NOT_YET until all nodes run release 0.5.0.
         """
 
     @abc.abstractmethod
@@ -574,9 +583,9 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.cluster_service_pb2.RemoveShardRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.cluster_service_pb2.RemoveShardResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.RemoveShardResponse]]:
-        """Removes a shard that owns no namespace. Its nodes then stop.
+        """Removes a shard that owns no namespace, or one that is lost. Its nodes then stop.
 
-        Errors: INVALID_FIELD.
+        Errors: SHARD_NOT_FOUND; SHARD_NOT_READY.
         """
 
     @abc.abstractmethod
@@ -585,7 +594,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.cluster_service_pb2.ListShardsRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.cluster_service_pb2.ListShardsResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.ListShardsResponse]]:
-        """Lists the shards, with their nodes and namespaces. A cluster begins with one, `main`."""
+        """Lists the shards as this node knows them, with their nodes and namespaces. A cluster begins with one, `main`."""
 
     @abc.abstractmethod
     def PlaceNamespace(
@@ -595,7 +604,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[ticketrail.v1.cluster_service_pb2.PlaceNamespaceResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.PlaceNamespaceResponse]]:
         """Creates a namespace in a shard, unless it is there. CreateNamespace puts a new one into `main`.
 
-        Errors: INVALID_FIELD if there is no such shard, or another one has the namespace.
+        Errors: SHARD_NOT_FOUND; SHARD_NOT_READY if another shard has the namespace.
         """
 
 def add_ClusterServiceServicer_to_server(servicer: ClusterServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -90,7 +90,7 @@ class ConsumerServiceStub:
     ]
     """Settles deliveries by their receipts. Each item has its own outcome: the batch is not atomic. Safe to repeat.
 
-    After these errors, nothing of the batch was done:
+    After these errors, nothing of the batch was done, except for items in another shard than that of the refused one:
 
     * INVALID_ARGUMENT INVALID_FIELD with the field `items[i].receipt`: it is not a receipt, it is from before a restore, or it
       belongs to another queue or namespace than the request names.
@@ -180,7 +180,7 @@ class ConsumerServiceAsyncStub:
     ]
     """Settles deliveries by their receipts. Each item has its own outcome: the batch is not atomic. Safe to repeat.
 
-    After these errors, nothing of the batch was done:
+    After these errors, nothing of the batch was done, except for items in another shard than that of the refused one:
 
     * INVALID_ARGUMENT INVALID_FIELD with the field `items[i].receipt`: it is not a receipt, it is from before a restore, or it
       belongs to another queue or namespace than the request names.
@@ -276,7 +276,7 @@ class ConsumerServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[ticketrail.v1.consumer_service_pb2.SettleResponse, collections.abc.Awaitable[ticketrail.v1.consumer_service_pb2.SettleResponse]]:
         """Settles deliveries by their receipts. Each item has its own outcome: the batch is not atomic. Safe to repeat.
 
-        After these errors, nothing of the batch was done:
+        After these errors, nothing of the batch was done, except for items in another shard than that of the refused one:
 
         * INVALID_ARGUMENT INVALID_FIELD with the field `items[i].receipt`: it is not a receipt, it is from before a restore, or it
           belongs to another queue or namespace than the request names.

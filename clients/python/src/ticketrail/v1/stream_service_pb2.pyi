@@ -179,7 +179,7 @@ class PartitionPosition(google.protobuf.message.Message):
     end_offset: builtins.int
     """The offset that the partition's next record gets."""
     lag: builtins.int
-    """The number of retained offsets from `offset` on, including gaps; 0 before the first commit."""
+    """The number of messages from `offset` on, up to the first of an open transaction; 0 before the first commit."""
     def __init__(
         self,
         *,

@@ -19,8 +19,6 @@ use crate::transport::pool::{Pick, Route};
 /// When a stream first asks for the leader. By then the leader has seen the load that the consumer is part of.
 const ASK_FIRST_AFTER: Duration = Duration::from_secs(1);
 const ASK_EVERY: Duration = Duration::from_secs(5);
-/// A consumer with fewer batches a second stays where it is. That also bounds how many consumers of a quiet cluster come to the leader.
-const BATCHES_PER_SECOND_MIN: u64 = 20;
 /// A consumer with shorter leases stays, since a move delays its settlements.
 const LEASE_MIN: Duration = Duration::from_secs(5);
 /// How long a move waits for the new stream to open, and then for the old one to end.
@@ -28,6 +26,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Decides whether one stream should move to another node.
 pub(super) struct Placement {
+    batches_per_second_min: u64,
     /// Batches delivered since `counted_from`.
     batches: u64,
     counted_from: Instant,
@@ -41,8 +40,9 @@ pub(super) struct Placement {
 }
 
 impl Placement {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(batches_per_second_min: u64) -> Self {
         Self {
+            batches_per_second_min,
             batches: 0,
             counted_from: Instant::now(),
             ask_after: ASK_FIRST_AFTER,
@@ -72,7 +72,7 @@ impl Placement {
         self.batches += 1;
         let counted_for = now - self.counted_from;
         if counted_for >= self.ask_after {
-            let is_active = self.batches >= BATCHES_PER_SECOND_MIN * counted_for.as_secs();
+            let is_active = self.batches >= self.batches_per_second_min * counted_for.as_secs();
             if (is_active || self.has_moved) && pool.len() > 1 && self.asking.is_empty() {
                 self.asking.spawn(is_leader_quiet(client.clone()));
             }
@@ -142,7 +142,7 @@ mod tests {
         let client = Client::connect_lazy("127.0.0.1:1,127.0.0.1:2,127.0.0.1:3").unwrap();
         let mut places = [LEADER; 6];
         for place in &mut places {
-            let mut placement = Placement::new();
+            let mut placement = Placement::new(20);
             placement.has_moved = has_moved;
             let answer = placement.asking.spawn(async { Some(false) });
             while !answer.is_finished() {

@@ -2,7 +2,7 @@
 
 use prost_types::Timestamp;
 use ticketrail_client::proto::ArchiveStatus;
-use ticketrail_views::overview::Overview;
+use ticketrail_views::overview::{NodeRow, Overview, node_name};
 
 use super::{Kind, Need, Sentence, Subject, Weight};
 
@@ -12,36 +12,42 @@ const FAILING_MS_MIN: u64 = 60_000;
 const INTERVALS_MAX: u64 = 3;
 
 pub(in crate::live) fn of_archive(seen: &Overview, at: u64) -> Vec<Need> {
-    let own = || {
-        seen.nodes
-            .iter()
-            .filter_map(|node| Some((node.node_id, node.archive.as_ref()?)))
-    };
-    let newest = own()
-        .map(|(_, it)| it)
-        .max_by_key(|it| it.newest_restore_point.map(ms));
-    let failing = own().flat_map(|(node, it)| failing(node, it, at));
-    let all = newest
-        .and_then(|it| overdue(it, at))
-        .into_iter()
-        .chain(failing);
+    let shards = seen.nodes.chunk_by(|one, next| one.shard == next.shard);
+    let all = shards.flat_map(|nodes| of_shard(nodes, at));
     all.map(|sentence| Need::new(Kind::Cluster, Weight::Grave, Subject::Cluster {}, sentence))
         .collect()
 }
 
-fn overdue(status: &ArchiveStatus, at: u64) -> Option<Sentence> {
+fn of_shard(nodes: &[NodeRow], at: u64) -> Vec<Sentence> {
+    let own = || {
+        nodes
+            .iter()
+            .filter_map(|node| Some((node, node.archive.as_ref()?)))
+    };
+    let newest = own().max_by_key(|(_, it)| it.newest_restore_point.map(ms));
+    let overdue = newest.and_then(|(node, it)| overdue(&node.shard, it, at));
+    let failing =
+        own().flat_map(|(node, it)| failing(node_name(&node.shard, node.node_id), it, at));
+    overdue.into_iter().chain(failing).collect()
+}
+
+fn overdue(shard: &str, status: &ArchiveStatus, at: u64) -> Option<Sentence> {
     let since = ms(status.newest_restore_point.or(status.since)?);
     let interval_ms = u64::try_from(status.restore_point_interval?.seconds).ok()? * 1_000;
     let is_overdue = at.saturating_sub(since) > (INTERVALS_MAX * interval_ms).max(FAILING_MS_MIN);
     (is_overdue && !status.is_disabling).then(|| {
-        Sentence::about("The archive")
+        let subject = match shard {
+            "" => "The archive".to_owned(),
+            shard => format!("The archive of shard {shard}"),
+        };
+        Sentence::about(&subject)
             .says(" has got no restore point for ")
             .age(since)
             .says(".")
     })
 }
 
-fn failing(node: u64, status: &ArchiveStatus, at: u64) -> impl Iterator<Item = Sentence> {
+fn failing(node: String, status: &ArchiveStatus, at: u64) -> impl Iterator<Item = Sentence> {
     status.failures.iter().filter_map(move |it| {
         let since = it
             .since
@@ -51,9 +57,7 @@ fn failing(node: u64, status: &ArchiveStatus, at: u64) -> impl Iterator<Item = S
             " has failed at the archive's {} for ",
             it.work.replace('_', " ")
         );
-        let sentence = Sentence::about(&format!("node {node}"))
-            .says(words)
-            .age(since);
+        let sentence = Sentence::about(&node).says(words).age(since);
         Some(match it.message.as_str() {
             "" => sentence.says("."),
             cause => sentence.says(": ").quote(cause),
@@ -94,8 +98,8 @@ mod tests {
         let found = |after_s: u64| {
             let at = (1_000 + after_s) * 1_000;
             (
-                failing(1, &status, at).count(),
-                overdue(&status, at).is_some(),
+                failing(node_name("", 1), &status, at).count(),
+                overdue("", &status, at).is_some(),
             )
         };
         assert_eq!(

@@ -2,7 +2,7 @@
 
 use ticketrail_client::proto::NodeTls;
 use ticketrail_tls::NODE_GRACE;
-use ticketrail_views::overview::Overview;
+use ticketrail_views::overview::{Overview, node_name};
 
 use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};
@@ -19,7 +19,7 @@ pub(in crate::live) fn of_tls(seen: &Overview, at: u64) -> Vec<Need> {
         let others = [of_reload(tls), of_peers(tls)].into_iter().flatten();
         let others = others.map(|rest| (Weight::Notable, rest));
         for (weight, rest) in end.into_iter().chain(others) {
-            let sentence = Sentence::about(&format!("node {}", node.node_id)).then(rest);
+            let sentence = Sentence::about(&node_name(&node.shard, node.node_id)).then(rest);
             let subject = Subject::Cluster {};
             needs.push(Need::new(Kind::Cluster, weight, subject, sentence));
         }

@@ -49,7 +49,7 @@ pub(super) async fn run(
     tokio::select! {
         () = requests => {}
         () = answers => {}
-        () = connection.closed_by_operator() => {}
+        _ = connection.closed_by_node() => {}
         () = stopping.ends() => {}
     }
 }

@@ -9,9 +9,9 @@ use ticketrail_broker::{MembersRequest, Namespace};
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::cluster::{MemberChange, check_address};
-use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::cluster_service_server::ClusterService;
+use ticketrail_proto::{SHARD_METADATA, v1};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
@@ -22,6 +22,19 @@ use crate::call::{admitted, admitted_locally, connection_of};
 
 /// `ticketrail.v1.ClusterService`.
 pub(crate) struct Cluster(pub(crate) Arc<Gateway>);
+
+impl Cluster {
+    /// Refuses a call that its sender takes for one about the whole cluster.
+    fn check_shard_is_named<T>(&self, request: &Request<T>, what: &str) -> Result<(), Problem> {
+        if !self.0.has_shards() || request.metadata().contains_key(SHARD_METADATA) {
+            return Ok(());
+        }
+        let message = format!(
+            "this cluster has several shards, each with its own {what}: use `ticketrail` 0.5.0 or later, or name one in the metadata `{SHARD_METADATA}`"
+        );
+        Err(Problem::new(Reason::ShardNotReady, message))
+    }
+}
 
 #[tonic::async_trait]
 impl ClusterService for Cluster {
@@ -129,6 +142,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::EnableArchiveRequest>,
     ) -> Answer<v1::EnableArchiveResponse> {
+        self.check_shard_is_named(&request, "part of the archive")?;
         let (asked, deadline, broker) = admitted(&self.0, request)?;
         Ok(Response::new(
             self.0.enable_archive(&broker, &asked, deadline).await?,
@@ -139,6 +153,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::DisableArchiveRequest>,
     ) -> Answer<v1::DisableArchiveResponse> {
+        self.check_shard_is_named(&request, "part of the archive")?;
         let (_, deadline, broker) = admitted(&self.0, request)?;
         let unchanged = !broker.disable_archive(deadline).await?;
         Ok(Response::new(v1::DisableArchiveResponse { unchanged }))
@@ -161,8 +176,7 @@ impl ClusterService for Cluster {
         let (asked, deadline, broker) = admitted(&self.0, request)?;
         check_address("peer_address", &asked.peer_address)?;
         let created = broker.create_shard(&asked.name, &asked.peer_address, deadline);
-        let already_existed = !created.await?;
-        Ok(Response::new(v1::CreateShardResponse { already_existed }))
+        Ok(Response::new(created.await?))
     }
 
     async fn remove_shard(
@@ -170,7 +184,9 @@ impl ClusterService for Cluster {
         request: Request<v1::RemoveShardRequest>,
     ) -> Answer<v1::RemoveShardResponse> {
         let (asked, deadline, broker) = admitted(&self.0, request)?;
-        broker.remove_shard(&asked.name, deadline).await?;
+        broker
+            .remove_shard(&asked.name, asked.lost, deadline)
+            .await?;
         Ok(Response::new(v1::RemoveShardResponse {}))
     }
 
@@ -178,8 +194,8 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::ListShardsRequest>,
     ) -> Answer<v1::ListShardsResponse> {
-        let (_, deadline, broker) = admitted(&self.0, request)?;
-        let shards = broker.shards(deadline).await?;
+        let (_, deadline, broker) = admitted_locally(request)?;
+        let shards = broker.shards(deadline).await;
         Ok(Response::new(v1::ListShardsResponse { shards }))
     }
 
@@ -223,6 +239,7 @@ impl ClusterService for Cluster {
     type BackupStream = Frames<v1::BackupResponse>;
 
     async fn backup(&self, request: Request<v1::BackupRequest>) -> Answer<Self::BackupStream> {
+        self.check_shard_is_named(&request, "part of a backup")?;
         let (_, deadline, broker) = admitted_locally(request)?;
         let frames = ReceiverStream::new(self.0.backup(broker, deadline).await?);
         Ok(Response::new(Box::pin(frames.map_err(Status::from))))

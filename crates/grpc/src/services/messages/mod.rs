@@ -13,6 +13,7 @@ use ticketrail_proto::{public, v1};
 use tonic::{Request, Response};
 
 use super::Answer;
+use super::all_shards::AllShards;
 use crate::call::{AnswerShare, admitted};
 use crate::convert;
 
@@ -25,7 +26,11 @@ impl MessageService for Messages {
         &self,
         request: Request<v1::SearchMessagesRequest>,
     ) -> Answer<v1::SearchMessagesResponse> {
-        Ok(search::search(&self.0, request).await?)
+        let here = |request| search::search(&self.0, request);
+        match AllShards::of(&self.0, &request, request.get_ref().all_namespaces) {
+            Some(shards) => shards.search(request, here).await,
+            None => Ok(here(request).await?),
+        }
     }
 
     async fn list_message_events(

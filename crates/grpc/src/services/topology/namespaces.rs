@@ -30,7 +30,8 @@ pub(super) async fn complete(
     let asked = owners.into_iter().map(|shard| async move {
         let call = ("TopologyService/ListNamespaces", headers.clone());
         let answer = timeout(WAIT_MAX, ask(gateway, connection, shard, call, request)).await;
-        let answer: v1::ListNamespacesResponse = answer.ok().flatten().unwrap_or_default();
+        let answer: v1::ListNamespacesResponse =
+            answer.ok().and_then(Result::ok).unwrap_or_default();
         let is_its_own = move |it: &v1::Namespace| gateway.other_owner(&it.name) == Some(shard);
         answer.namespaces.into_iter().filter(is_its_own)
     });

@@ -624,8 +624,9 @@ fn asking_another_shard() {
         cluster_id: Bytes::from_static(&[7; 16]),
         timeout_ms: 300,
         hash_seed: 0x5eed,
+        from_shard: shard,
+        from_seed: 0xfeed,
         question: Some(ask_shard_request::Question::ReadCatalog(ReadCatalog {
-            shard,
             known,
         })),
     };
@@ -653,6 +654,7 @@ fn asking_another_shard() {
         revision: 18,
         copy: Bytes::from_static(b"command"),
         is_removed: true,
+        namespaces: vec!["clicks".into()],
     };
     golden("peer/ask_shard_response", &response);
 }

@@ -59,6 +59,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         ("change_catalog_place", ChangeCatalog::Place(place)),
         ("change_catalog_release", ChangeCatalog::Release(placed())),
         ("change_catalog_copy", ChangeCatalog::Copy(copy)),
+        ("change_catalog_attach", ChangeCatalog::Attach(shard())),
     ];
     let command =
         |(name, it): (_, ChangeCatalog)| (name, Command::ChangeCatalog(it.into()), Vec::new());

@@ -1,11 +1,11 @@
-//! New settings that delete messages: a lower retention, compaction, a shorter idle expiry, or auto-delete.
+//! New settings that delete messages: a lower retention (also a policy's), compaction, a shorter idle expiry, or auto-delete.
 //!
 //! No other setting does. A work queue refuses a limit below what it holds, and a new time to live is only for new messages.
 
 use std::collections::BTreeMap;
 
 use ticketrail_client::QueueSettings;
-use ticketrail_client::proto::{Group, PolicyValueStatus, Right};
+use ticketrail_client::proto::{Group, Right};
 use ticketrail_views::advice::retention::{self, Count, Limits, Precision, lower};
 use ticketrail_views::text::units::show_duration;
 
@@ -33,6 +33,7 @@ enum Lowered {
 
 impl Change {
     /// Finds the sources whose limits `wanted` lowers. An absent setting deletes no messages, whether its old value is kept or removed.
+    /// `keep_forever` without `compact` is taken to turn compaction off.
     pub(crate) async fn to(
         context: &Context,
         wanted: &[(Source, &QueueSettings)],
@@ -44,6 +45,7 @@ impl Change {
                 || new.max_bytes.or(new.max_messages).is_some()
                 || new.max_partition_bytes.is_some()
                 || new.compact
+                || new.keep_forever
                 || new.auto_delete;
             // A dry run always looks the queue up, so that it fails if the queue is missing.
             if (may_delete || consent.dry_run)
@@ -129,18 +131,7 @@ impl Lowered {
             let expiry = show_duration(lower(time(old.idle_expiry), time(new.idle_expiry))?);
             return Some(Self::Lifetime(format!("it is unused for {expiry}")));
         }
-        // A policy's retention wins, so the stream's own value for it deletes nothing.
-        let mut new = new.clone();
-        let values = contents.queue.policy.iter().flat_map(|it| &it.values);
-        for value in values.filter(|it| it.status() == PolicyValueStatus::Applied) {
-            match value.name.as_str() {
-                "max_age" => new.max_age = None,
-                "max_bytes" => (new.max_bytes, new.max_partition_bytes) = (None, None),
-                "max_messages" => new.max_messages = None,
-                _ => {}
-            }
-        }
-        Limits::lowered(old, &new).map(Self::Retention)
+        Limits::lowered(&contents.queue, new).map(Self::Retention)
     }
 }
 

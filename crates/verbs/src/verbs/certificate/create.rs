@@ -4,8 +4,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use ticketrail_tls::{NODE_NAME, time_text};
+use ticketrail_views::overview::Answers;
 
-use super::super::cluster::{ask_members, no_answer};
+use super::super::cluster::no_answer;
+use super::super::cluster::shards::{ask_each, label};
 use super::super::host::{SETTINGS_FOLDER, host_and_port, install, is_here};
 use super::{
     Advised, CaFolder, INSTALLED_CA, INSTALLED_NODE, InUse, NodeCertificate, to_json,
@@ -19,6 +21,8 @@ use crate::show::{self, Show};
 
 #[derive(Debug)]
 struct Node {
+    /// `None` in a cluster with one shard, and for `--nodes`.
+    shard: Option<String>,
     id: u64,
     host: String,
     port: u16,
@@ -49,7 +53,8 @@ pub(super) async fn run(
     let ca = in_use.ca(&folder, &otherwise)?;
     let mut made = Vec::new();
     for (place, node) in nodes.iter().enumerate() {
-        let file = in_folder(&args.to, &format!("ticketrail-{}.pem", node.id));
+        let label = label(node.shard.as_deref(), node.id);
+        let file = in_folder(&args.to, &format!("ticketrail-{label}.pem"));
         if is_there(&file) {
             return Err(Failure::Refused(format!(
                 "`{}` already exists, and was not changed: renew it with `ticketrail certificate renew`, or name only the nodes that have \
@@ -68,9 +73,14 @@ pub(super) async fn run(
     for (node, file, certificate) in &made {
         let (next, settings) = to_install(node, file, &folder.bundle_file());
         let until = time_text(certificate.not_after);
-        let what = format!("node {} on {}, valid until {until}", node.id, node.host);
         let mut object = to_json(file, certificate);
+        let mut which = node.id.to_string();
         object["node_id"] = json!(node.id);
+        if let Some(shard) = &node.shard {
+            object["shard"] = json!(shard);
+            which = format!("{which} of shard `{shard}`");
+        }
+        let what = format!("node {which} on {}, valid until {until}", node.host);
         object["ca_file"] = json!(folder.bundle_file().display().to_string());
         object["next"] = json!(next);
         object["settings"] = json!(settings.join("\n"));
@@ -84,9 +94,17 @@ pub(super) async fn run(
 }
 
 async fn members(context: &Context) -> Result<(Vec<Node>, InUse)> {
-    let answers = ask_members(context).await;
+    let (mut nodes, mut in_use) = (Vec::new(), InUse::default());
+    for (there, answers) in ask_each(context).await {
+        nodes.extend(of_shard(there.shard(), &answers).map_err(|why| there.naming_shard(why))?);
+        in_use.0.extend(InUse::of(&answers).0);
+    }
+    Ok((nodes, in_use))
+}
+
+fn of_shard(shard: Option<&str>, answers: &Answers) -> Result<Vec<Node>> {
     let Some(newest) = answers.newest() else {
-        let failure = no_answer(&answers);
+        let failure = no_answer(answers);
         return Err(failure.hint("without a running cluster, name the nodes with --nodes"));
     };
     let nodes = newest.nodes.iter().map(|member| {
@@ -97,6 +115,7 @@ async fn members(context: &Context) -> Result<(Vec<Node>, InUse)> {
             ))
         })?;
         Ok(Node {
+            shard: shard.map(str::to_owned),
             id: member.node_id,
             host: host.to_owned(),
             port,
@@ -109,7 +128,7 @@ async fn members(context: &Context) -> Result<(Vec<Node>, InUse)> {
                 .to_owned(),
         ));
     }
-    Ok((nodes, InUse::of(&answers)))
+    Ok(nodes)
 }
 
 fn named(all: &[String]) -> Result<Vec<Node>> {
@@ -130,8 +149,12 @@ fn named(all: &[String]) -> Result<Vec<Node>> {
                 "--nodes: `{written}` would be a second node {id}: give each node its own id, as ID=HOST"
             )));
         }
-        let host = host.to_owned();
-        nodes.push(Node { id, host, port });
+        nodes.push(Node {
+            shard: None,
+            id,
+            host: host.to_owned(),
+            port,
+        });
     }
     Ok(nodes)
 }

@@ -4,7 +4,7 @@
 use ticketrail_client::proto::GetClusterResponse;
 use ticketrail_tls::NODE_SUBJECT;
 
-use super::super::cluster::ask_members;
+use super::super::cluster::shards::ask_each;
 use super::renew::Node;
 use super::{CaFolder, InUse};
 use crate::args::By;
@@ -22,18 +22,25 @@ pub(super) async fn check(context: Option<&Context>, folder: &CaFolder, nodes: &
         warn_unchecked("no usable context or --endpoints names a cluster");
         return Ok(());
     };
-    let answers = ask_members(context).await;
-    let Some(cluster) = answers.newest().filter(|seen| !seen.nodes.is_empty()) else {
+    let shards = ask_each(context).await;
+    let running = shards.iter().map(|(_, answers)| {
+        let seen = answers.newest().filter(|seen| !seen.nodes.is_empty())?;
+        Some((seen, InUse::of(answers)))
+    });
+    let Some(running) = running.collect::<Option<Vec<_>>>() else {
         warn_unchecked("no member answers");
         return Ok(());
     };
-    let in_use = InUse::of(&answers);
-    if !in_use.shown().any(|(_, one)| folder.trusts(&one.issuer)) {
+    let mut shown = running.iter().flat_map(|(_, in_use)| in_use.shown());
+    if !shown.any(|(_, one)| folder.trusts(&one.issuer)) {
         warn_unchecked("the cluster that answers has no certificate of this CA");
         return Ok(());
     }
     let strangers = nodes.iter().filter_map(|node| {
-        let why = why_not_of(cluster, &in_use, node)?;
+        let in_each = running
+            .iter()
+            .map(|(seen, in_use)| why_not_of(seen, in_use, node));
+        let why = in_each.collect::<Option<Vec<_>>>()?.into_iter().next()?;
         Some(format!("\n  {} {why}", quoted_path(&node.file.path)))
     });
     match strangers.collect::<String>() {

@@ -15,7 +15,8 @@ use ticketrail_client::proto::NodeTls;
 use ticketrail_tls::{Ca, Certificate};
 use ticketrail_views::overview::KnownNode;
 
-use super::super::cluster::{ask_members, no_answer};
+use super::super::cluster::no_answer;
+use super::super::cluster::shards::ask_each;
 use super::renew::{self, Install, Node};
 use super::{CaFolder, blocks, membership};
 use crate::args::{CaStep, NodeFiles};
@@ -117,18 +118,26 @@ fn check_file(step: CaStep, node: &Node, next: &Ca, files: &FileSet) -> Result {
 
 /// Checks that each member trusts the new CA and uses the current version of a file in `nodes`. This also catches omitted files.
 async fn check_members(context: &Context, nodes: &[Node], next: &Ca) -> Result {
-    let answers = ask_members(context).await;
-    if answers.newest().is_none() {
-        let failure = no_answer(&answers);
+    let shards = ask_each(context).await;
+    if let Some((there, answers)) = shards.iter().find(|(_, it)| it.newest().is_none()) {
+        let failure = there.naming_shard(no_answer(answers));
         let why =
             "this step asks the cluster whether each node has its file from the previous step";
         return Err(failure.hint(format!("{why}; {OFFLINE}")));
     }
-    let all = answers.nodes();
-    let members = all.iter().filter(|known| known.node.is_some());
-    let behind = members.filter_map(|member| {
-        let why = why_behind(member, nodes, next)?;
-        Some(format!("\n  node {} {why}", member.node_id))
+    let behind = shards.iter().flat_map(|(there, answers)| {
+        let of = there
+            .shard()
+            .map(|it| format!(" of shard `{it}`"))
+            .unwrap_or_default();
+        let members = answers
+            .nodes()
+            .into_iter()
+            .filter(|known| known.node.is_some());
+        members.filter_map(move |member| {
+            let why = why_behind(&member, nodes, next)?;
+            Some(format!("\n  node {}{of} {why}", member.node_id))
+        })
     });
     match behind.collect::<String>() {
         behind if behind.is_empty() => Ok(()),

@@ -37,7 +37,7 @@ enum Verdict {
 pub(super) async fn run(context: &Context, node: u64, wait: bool, ignore_files: bool) -> Result {
     let began = Instant::now();
     let until = began + context.global.timeout;
-    let mut told = None;
+    let (mut told, mut is_shard_clear) = (None, false);
     loop {
         let waited = began.elapsed();
         let answers = super::status::ask_members(context).await;
@@ -46,6 +46,9 @@ pub(super) async fn run(context: &Context, node: u64, wait: bool, ignore_files: 
             && (!wait || Instant::now() >= until)
         {
             return Err(Failure::before_change(error.clone()));
+        }
+        if answers.newest().is_some() && !std::mem::replace(&mut is_shard_clear, true) {
+            super::shards::require_choice(context).await?;
         }
         let mut verdict = verdict(&answers, node);
         if let Verdict::Yes { .. } = verdict

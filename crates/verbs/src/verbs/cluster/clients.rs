@@ -10,7 +10,7 @@ use ticketrail_views::overview::Answers;
 use ticketrail_views::text::units::{count_of, show_count};
 use tokio::time::timeout;
 
-use super::status::ask_members;
+use super::shards::{ask_each, require_all};
 use crate::failure::{Result, for_people};
 use crate::invocation::Context;
 use crate::show::consumer::is_other_protocol;
@@ -24,7 +24,8 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How many consumers a row of the table names. JSON has all.
 const CONSUMERS_SHOWN_MAX: usize = 10;
 
-const TITLES: [&str; 10] = [
+const TITLES: [&str; 11] = [
+    "SHARD",
     "#NODE",
     "CLIENT",
     "PROTOCOL",
@@ -50,14 +51,25 @@ struct Columns {
 
 /// The clients of the nodes that answer.
 pub(in crate::verbs) async fn of_reachable_nodes(context: &Context) -> Vec<Client> {
-    let answers = ask_nodes(context, &ask_members(context).await).await;
-    let answers = answers.into_iter().flatten();
+    let answers = ask_nodes(&ask_each(context).await).await;
+    let answers = answers.into_iter().filter_map(|(_, answer)| answer.ok());
     answers.flat_map(|it| it.clients).collect()
 }
 
-async fn ask_nodes(context: &Context, seen: &Answers) -> Vec<Result<ListClientsResponse, Error>> {
-    let up = seen.iter().filter(|one| one.answer.is_ok());
-    join_all(up.map(|one| list(context, &one.endpoint))).await
+/// The answer of each node that is up, with its shard.
+async fn ask_nodes(
+    shards: &[(Context, Answers)],
+) -> Vec<(String, Result<ListClientsResponse, Error>)> {
+    let up = shards.iter().flat_map(|(context, seen)| {
+        let up = seen.iter().filter(|one| one.answer.is_ok());
+        up.map(async move |one| {
+            (
+                context.client.shard().to_owned(),
+                list(context, &one.endpoint).await,
+            )
+        })
+    });
+    join_all(up).await
 }
 
 pub(super) async fn run(
@@ -65,14 +77,18 @@ pub(super) async fn run(
     queue: Option<&str>,
     publishes_to: Option<&str>,
 ) -> Result {
-    let seen = ask_members(context).await;
-    let answers = ask_nodes(context, &seen).await;
-    if let (true, Some(error)) = (answers.is_empty(), seen.first_error()) {
+    let shards = ask_each(context).await;
+    let answers = ask_nodes(&shards).await;
+    let failure = shards.iter().find_map(|(_, seen)| seen.first_error());
+    if let (true, Some(error)) = (answers.is_empty(), failure) {
         return Err(error.clone().into());
     }
-    let has_tls = seen.seen().any(|seen| seen.tls.is_some());
+    let mut seen = shards.iter().flat_map(|(_, seen)| seen.seen());
+    let has_tls = seen.any(|seen| seen.tls.is_some());
+    let silent = shards.iter().filter(|(_, seen)| seen.newest().is_none());
+    let is_complete = require_all(silent.map(|(there, _)| there.client.shard()));
     let (mut rows, mut others) = (Vec::new(), 0);
-    for answer in answers {
+    for (shard, answer) in answers {
         let answer = answer?;
         let (node_id, clients) = (answer.node_id, answer.clients);
         others += u64::from(answer.client_count).saturating_sub(clients.len() as u64);
@@ -83,7 +99,7 @@ pub(super) async fn run(
             let mut all = client.destinations.iter();
             publishes_to.is_none_or(|to| all.any(|one| one.queue == to || one.exchange == to))
         });
-        rows.extend(wanted.map(|client| (node_id, client)));
+        rows.extend(wanted.map(|client| (shard.clone(), node_id, client)));
     }
     // The time limit keeps the list usable without a leader.
     if let Some(queue) = queue.filter(|_| rows.is_empty())
@@ -97,18 +113,18 @@ pub(super) async fn run(
         }
     }
     if context.show.is_json() {
-        for (node, client) in &rows {
-            let mut object = json::client::json(*node, client);
+        for (shard, node, client) in &rows {
+            let mut object = json::node::in_shard(json::client::json(*node, client), shard);
             if has_tls {
                 object["encrypted"] = client.encrypted.into();
             }
             context.show.json(&object)?;
         }
-        return Ok(());
+        return is_complete;
     }
     if !rows.is_empty() {
         let namespace = &context.global.namespace;
-        let clients = || rows.iter().map(|(_, client)| client);
+        let clients = || rows.iter().map(|(.., client)| client);
         let columns = Columns {
             protocol: clients().any(|client| is_other_protocol(&client.protocol)),
             user: clients().any(|client| !["", ANONYMOUS].contains(&&*client.user)),
@@ -116,12 +132,12 @@ pub(super) async fn run(
         };
         let rows = rows
             .iter()
-            .map(|(node, client)| cells(*node, client, namespace, columns));
+            .map(|(shard, node, client)| cells(shard, *node, client, namespace, columns));
         let rows: Vec<_> = rows.collect();
         context.show.line(&show::table_of(
             &TITLES,
             &rows,
-            &["PROTOCOL", "USER", "TLS"],
+            &["SHARD", "PROTOCOL", "USER", "TLS"],
         ))?;
     }
     let count = rows.len() as u64;
@@ -135,7 +151,7 @@ pub(super) async fn run(
         (None, None) => String::new(),
     };
     show::remark(&format!("{}{of}{more}", count_of(count, "connection")));
-    Ok(())
+    is_complete
 }
 
 pub(super) async fn list(context: &Context, endpoint: &str) -> Result<ListClientsResponse, Error> {
@@ -155,7 +171,13 @@ async fn not_found(context: &Context, queue: &str) -> Option<Error> {
 }
 
 /// Builds a client's table row. `namespace` is this command's namespace, which the row leaves out.
-fn cells(node: u64, client: &Client, namespace: &str, columns: Columns) -> [String; 10] {
+fn cells(
+    shard: &str,
+    node: u64,
+    client: &Client,
+    namespace: &str,
+    columns: Columns,
+) -> [String; 11] {
     let shown = client.consumers.iter().take(CONSUMERS_SHOWN_MAX);
     let mut consumes: Vec<String> = shown.map(consumer).collect();
     if let more @ 1.. = client.consumers.len() - consumes.len() {
@@ -166,6 +188,7 @@ fn cells(node: u64, client: &Client, namespace: &str, columns: Columns) -> [Stri
         .map(|one| destination(one, namespace))
         .collect();
     [
+        name(shard),
         node.to_string(),
         client.address.clone(),
         only_if(columns.protocol, || or_dash(name(&client.protocol))),

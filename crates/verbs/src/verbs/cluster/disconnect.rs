@@ -6,18 +6,27 @@ use futures::future::join_all;
 use ticketrail_client::proto::Client;
 use ticketrail_client::{Code, Error, Reason};
 use ticketrail_views::json;
-use ticketrail_views::overview::KnownNode;
+use ticketrail_views::overview::{KnownNode, node_name};
 
-use super::status;
+use super::{shards, status};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::show::{self, name, or_dash};
 
 pub(super) async fn run(context: &Context, address: SocketAddr, only: Option<u64>) -> Result {
-    let answers = status::ask_members(context).await;
-    status::newest(&answers)?;
-    let mut nodes = answers.nodes();
-    nodes.retain(|node| only.is_none_or(|id| id == node.node_id));
+    let shards = shards::ask_each(context).await;
+    if let [(_, answers)] = shards.as_slice() {
+        status::newest(answers)?;
+    }
+    let (mut nodes, mut failures) = (Vec::new(), Vec::new());
+    for (there, answers) in &shards {
+        nodes.extend(answers.nodes().into_iter().map(|node| (there, node)));
+        if answers.newest().is_none() {
+            let who = format!("shard {}", name(there.client.shard()));
+            failures.push((who.clone(), not_asked(&who, address)));
+        }
+    }
+    nodes.retain(|(_, node)| only.is_none_or(|id| id == node.node_id));
     if let (Some(id), true) = (only, nodes.is_empty()) {
         let (reason, sentence) = (Reason::NodeNotFound, format!("node {id} not found"));
         return Err(Failure::of_reason(
@@ -26,24 +35,29 @@ pub(super) async fn run(context: &Context, address: SocketAddr, only: Option<u64
             sentence,
         ));
     }
-    let outcomes = join_all(nodes.iter().map(|node| close(context, node, address))).await;
-    let (mut is_found, mut failures) = (false, Vec::new());
-    for (node, outcome) in nodes.iter().zip(outcomes) {
+    let outcomes = join_all(
+        nodes
+            .iter()
+            .map(|(there, node)| close(there, node, address)),
+    )
+    .await;
+    let mut is_found = false;
+    for ((there, node), outcome) in nodes.iter().zip(outcomes) {
         match outcome {
             Ok(closed) => {
                 is_found |= !closed.is_empty();
                 for client in &closed {
-                    report(context, node.node_id, client)?;
+                    report(there, node.node_id, client)?;
                 }
             }
-            Err(failure) => failures.push((node.node_id, failure)),
+            Err(failure) => failures.push((named(there, node.node_id), failure)),
         }
     }
     if is_found {
         // An address is nearly always that of one connection, so a node that is down must not turn the success into a failure.
         for (node, _) in failures {
             show::remark(&format!(
-                "node {node} did not say whether it has a connection from {address}, too"
+                "{node} did not say whether it has a connection from {address}, too"
             ));
         }
         return Ok(());
@@ -61,17 +75,14 @@ async fn close(
     node: &KnownNode<'_>,
     address: SocketAddr,
 ) -> Result<Vec<Client>> {
-    let id = node.node_id;
+    let who = named(context, node.node_id);
     let Some(endpoint) = node.own.and(node.endpoint) else {
-        return Err(Failure::Unwell(format!(
-            "node {id} could not be asked, and may have the connection from {address}\n  \
-             `ticketrail cluster status` shows which nodes are up"
-        )));
+        return Err(not_asked(&who, address));
     };
     let failed = |error: Error| {
         let hint = match error.is(Reason::NotYet) {
-            true => format!("node {id} runs an older release, and may have the connection"),
-            false => format!("this error is from node {id}"),
+            true => format!("{who} runs an older release, and may have the connection"),
+            false => format!("this error is from {who}"),
         };
         Failure::from(error).hint(hint)
     };
@@ -82,12 +93,25 @@ async fn close(
 
 fn report(context: &Context, node: u64, client: &Client) -> Result {
     let sentence = format!(
-        "closed the connection from {} to node {node} (protocol {}, user {})",
+        "closed the connection from {} to {} (protocol {}, user {})",
         client.address,
+        named(context, node),
         or_dash(name(&client.protocol)),
         or_dash(name(&client.user)),
     );
-    context.done(&sentence, &json::client::json(node, client))
+    let object = json::node::in_shard(json::client::json(node, client), context.client.shard());
+    context.done(&sentence, &object)
+}
+
+fn named(context: &Context, node: u64) -> String {
+    node_name(&name(context.client.shard()), node)
+}
+
+fn not_asked(who: &str, address: SocketAddr) -> Failure {
+    Failure::Unwell(format!(
+        "{who} could not be asked, and may have the connection from {address}\n  \
+         `ticketrail cluster status` shows which nodes are up"
+    ))
 }
 
 fn not_found(address: SocketAddr, only: Option<u64>) -> Failure {

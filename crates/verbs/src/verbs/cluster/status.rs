@@ -1,5 +1,7 @@
 //! `cluster status`: asks every endpoint what it sees.
 
+mod of_shards;
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -15,7 +17,7 @@ use super::settings::{self, Difference};
 use super::upgrade::Upgrade;
 use crate::failure::{Failure, Result, tls_advice};
 use crate::invocation::Context;
-use crate::show::{self, hex, node, tls};
+use crate::show::{self, archive, hex, node, tls};
 
 /// How long one node may take: a node that hangs should be shown as such, soon.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -33,16 +35,18 @@ pub(super) async fn watch(context: &Context) -> Result {
     }
 }
 
+pub(in crate::verbs) fn node_timeout(context: &Context) -> Duration {
+    context.global.timeout.min(NODE_TIMEOUT)
+}
+
 /// Queries every endpoint for its view of the cluster.
 pub(super) async fn ask_all(context: &Context) -> Answers {
-    let timeout = context.global.timeout.min(NODE_TIMEOUT);
-    overview::ask_all(&context.client, timeout).await
+    overview::ask_all(&context.client, node_timeout(context)).await
 }
 
 /// Asks each endpoint, and each other member that one of them reports.
 pub(in crate::verbs) async fn ask_members(context: &Context) -> Answers {
-    let timeout = context.global.timeout.min(NODE_TIMEOUT);
-    overview::ask_members(&context.client, timeout).await
+    overview::ask_members(&context.client, node_timeout(context)).await
 }
 
 /// The endpoints that answer, sorted with followers first, and then by most entries applied.
@@ -97,28 +101,40 @@ pub(in crate::verbs) fn now(seen: &GetClusterResponse) -> SystemTime {
 pub(super) async fn show(context: &Context) -> Result {
     let answers = ask_all(context).await;
     let newest = newest(&answers)?;
+    let shards = super::shards::to_show(context).await;
+    if !shards.is_empty() {
+        return of_shards::show(context, &shards, &answers).await;
+    }
     if context.show.is_json() {
         return Ok(context.show.json(&json(newest, &answers))?);
     }
-    context.show.line(&headline(newest))?;
-    context.show.line("")?;
-    context.show.line(&table(&answers))?;
-    if let Some(disks) = disks(&answers) {
-        context.show.line(&format!("\n{disks}"))?;
-    }
-    for remark in remarks(newest, &answers) {
-        context.show.line(&format!("\n{remark}"))?;
-    }
-    Ok(())
+    Ok(context
+        .show
+        .line(&text(context.client.shard(), newest, &answers))?)
 }
 
-fn headline(seen: &GetClusterResponse) -> String {
+/// The status of one shard. `shard` is empty if the cluster has no other.
+fn text(shard: &str, newest: &GetClusterResponse, answers: &Answers) -> String {
+    let mut parts = vec![headline(shard, newest), table(answers)];
+    parts.extend(disks(answers));
+    parts.extend(remarks(newest, answers).into_iter().map(|it| match shard {
+        "" => it,
+        shard => super::shards::advice_for(shard, &it),
+    }));
+    parts.join("\n\n")
+}
+
+fn headline(shard: &str, seen: &GetClusterResponse) -> String {
+    let subject = match shard {
+        "" => "cluster".to_owned(),
+        shard => format!("shard {}   id", show::name(shard)),
+    };
     let leader = match seen.leader_node_id {
         0 => "no leader".to_owned(),
         node => format!("node {node} leads"),
     };
     format!(
-        "cluster {}   term {}   {leader}   committed {}   state version {}",
+        "{subject} {}   term {}   {leader}   committed {}   state version {}",
         hex(&seen.cluster_id),
         seen.term,
         show_count(seen.commit_index),
@@ -288,6 +304,7 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
             .publishes_refused()
             .map(|refused| refused.message.clone()),
     );
+    remarks.extend(rows.iter().flat_map(archive::remarks));
     remarks.extend(Upgrade::of(newest, answers).map(|upgrade| upgrade.to_string()));
     remarks.extend(settings::remark(&differences(answers)));
     remarks.extend(tls_remarks(newest, &rows));
@@ -365,6 +382,7 @@ fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
                     "bytes_done": progress.bytes_done, "bytes_total": progress.bytes_total,
                 })),
                 "server_version": row.own.map(|seen| &seen.server_version),
+                "archive_failures": archive::failures_json(row),
             });
             tls::with_json(object, row.tls())
         })

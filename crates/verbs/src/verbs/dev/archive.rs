@@ -5,7 +5,7 @@ use std::fs;
 use super::plan::Plan;
 use crate::args::EnableArchive;
 use crate::failure::{Failure, Result};
-use crate::verbs::archive::request;
+use crate::verbs::archive::{extend_to, request};
 
 /// Enables it, and returns the line that says so.
 pub(super) async fn enable(plan: &Plan) -> Result<String> {
@@ -21,8 +21,10 @@ pub(super) async fn enable(plan: &Plan) -> Result<String> {
         ..EnableArchive::default()
     };
     let client = plan.admin_options().connect_lazy(&plan.endpoints())?;
-    Ok(format!(
-        "the archive is at {}",
-        client.enable_archive(request(args)).await?.url
-    ))
+    let main = client.with_shard("main");
+    let url = main.enable_archive(request(args)).await?.url;
+    for shard in main.shards().await?.iter().skip(1) {
+        extend_to(&client, &shard.name).await?;
+    }
+    Ok(format!("the archive is at {url}"))
 }

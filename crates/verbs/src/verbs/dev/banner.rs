@@ -1,6 +1,6 @@
 //! What `dev` shows when its cluster is up.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ticketrail_client::parse_endpoints;
 use ticketrail_client::proto::{GetClusterResponse, NodeRole};
@@ -19,7 +19,7 @@ pub(super) const KEYS: &str =
 /// The banner. `console` is the line with the console's address, or with the reason why it did not start.
 pub(super) fn text(
     plan: &Plan,
-    seen: &GetClusterResponse,
+    table: String,
     running: &BTreeMap<u64, Process>,
     console: &str,
 ) -> String {
@@ -33,7 +33,7 @@ pub(super) fn text(
             plan.data_dir().display()
         ),
         String::new(),
-        table(plan, seen, running),
+        table,
         String::new(),
         console.to_owned(),
         String::new(),
@@ -114,25 +114,20 @@ fn way_here(context: Option<&str>, variables: &[&str], endpoints: Option<&str>) 
     lines
 }
 
+/// `views` has, for each node, the status of its shard.
 pub(super) fn table(
     plan: &Plan,
-    seen: &GetClusterResponse,
+    views: &BTreeMap<u64, GetClusterResponse>,
     running: &BTreeMap<u64, Process>,
+    removed: &BTreeSet<u64>,
 ) -> String {
     let mut rows = Vec::new();
     for id in plan.ids() {
-        let role = seen
-            .nodes
-            .iter()
-            .find(|node| node.node_id == id)
-            .map(|node| node.role());
-        let role = match role {
+        let role = match views.get(&id) {
+            _ if removed.contains(&id) => "removed",
             _ if !running.contains_key(&id) => "down",
-            _ if plan.shard_of(id).is_some() => "up",
-            _ if seen.leader_node_id == id => "leader",
-            Some(NodeRole::Candidate) => "candidate",
-            Some(NodeRole::Learner) => "learner",
-            _ => "follower",
+            Some(seen) => role(seen, id),
+            None => "unknown",
         };
         let main = || if plan.has_shards() { "main" } else { "" }.to_owned();
         rows.push([
@@ -152,6 +147,16 @@ pub(super) fn table(
         "NODE", "SHARD", "ROLE", "#PID", "CLIENTS", "PEERS", "METRICS", "LOG",
     ];
     show::table_of(&titles, &rows, &["SHARD"])
+}
+
+fn role(seen: &GetClusterResponse, id: u64) -> &'static str {
+    let node = seen.nodes.iter().find(|node| node.node_id == id);
+    match node.map(|node| node.role()) {
+        _ if seen.leader_node_id == id => "leader",
+        Some(NodeRole::Candidate) => "candidate",
+        Some(NodeRole::Learner) => "learner",
+        _ => "follower",
+    }
 }
 
 /// How this program was called, so that the lines can be pasted.

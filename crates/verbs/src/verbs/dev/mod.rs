@@ -9,10 +9,11 @@ mod gateway_ports;
 mod keys;
 mod node;
 mod plan;
+mod shards;
 mod start_topology;
 mod status_probe;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use ticketrail_client::Error;
@@ -59,6 +60,7 @@ pub(super) async fn run(args: Dev, server: Server) -> Result {
         running: BTreeMap::new(),
         orders: mpsc::channel(4),
         failed_at_start: 0,
+        removed: BTreeSet::new(),
         leader: 0,
         term: 0,
     };
@@ -77,6 +79,8 @@ struct Cluster {
     /// Requests from the console to kill or start nodes.
     orders: (mpsc::Sender<NodeOrder>, mpsc::Receiver<NodeOrder>),
     failed_at_start: u64,
+    /// The nodes of shards that were removed.
+    removed: BTreeSet<u64>,
     /// The id of the leader that was last reported, or 0 if that node is down. `term` is its term.
     leader: u64,
     term: u64,
@@ -85,11 +89,7 @@ struct Cluster {
 impl Cluster {
     async fn live(&mut self, demo: bool, topology: Option<StartTopology>) -> Result {
         let mut stop = std::pin::pin!(signals::to_stop());
-        for id in self.plan.ids() {
-            if let Err(why) = self.start(id) {
-                self.go_on_without(id, why)?;
-            }
-        }
+        self.start_shard_of(1)?;
         tokio::select! {
             ready = self.until_ready(topology) => ready?,
             () = &mut stop => return Ok(()),
@@ -99,7 +99,7 @@ impl Cluster {
         let mut watch = tokio::time::interval(WATCH_EVERY);
         loop {
             tokio::select! {
-                Some(exit) = self.exited.recv() => self.exited(&exit)?,
+                Some(exit) = self.exited.recv() => self.exited(&exit).await?,
                 Some(key) = keys.recv() => match key {
                     Key::Quit => break,
                     key => self.press(key).await?,
@@ -113,6 +113,15 @@ impl Cluster {
             demo.abort();
         }
         say("stopping")?;
+        Ok(())
+    }
+
+    fn start_shard_of(&mut self, node: u64) -> Result {
+        for id in self.plan.ids_beside(node) {
+            if let Err(why) = self.start(id) {
+                self.go_on_without(id, why)?;
+            }
+        }
         Ok(())
     }
 
@@ -142,6 +151,10 @@ impl Cluster {
 
     /// Restarts a node and prints the result. A failed start is returned as the inner error, and does not stop the other nodes.
     fn restart(&mut self, id: u64) -> Result<Result<(), String>> {
+        if let Some(why) = self.why_gone(id) {
+            say(&format!("node {id} cannot start: {why}"))?;
+            return Ok(Err(why));
+        }
         let started = self.start(id);
         say(&match &started {
             Ok(pid) => format!("node {id} started, with pid {pid}"),
@@ -177,7 +190,7 @@ impl Cluster {
             let is_late = started.elapsed() >= VERSION_TIMEOUT;
             if let Some(seen) = seen.filter(|seen| is_late || has_newest_version(seen)) {
                 (self.leader, self.term) = (seen.leader_node_id, seen.term);
-                self.add_shards().await?;
+                self.start_shards().await?;
                 // Scripts wait for the banner, so their queues exist by then.
                 if let Some(topology) = topology {
                     say(&topology.apply(&self.plan).await?)?;
@@ -186,7 +199,8 @@ impl Cluster {
                     say(&archive::enable(&self.plan).await?)?;
                 }
                 let console = console::start(&self.plan, self.orders.0.clone()).await;
-                let banner = banner::text(&self.plan, &seen, &self.running, &console);
+                let table = self.table(&seen).await;
+                let banner = banner::text(&self.plan, table, &self.running, &console);
                 return Ok(say(&banner)?);
             }
             if started.elapsed() >= START_TIMEOUT {
@@ -198,21 +212,6 @@ impl Cluster {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-    }
-
-    /// Does nothing for those that an earlier start has added. One that was removed must not keep `main` from starting.
-    async fn add_shards(&self) -> Result {
-        let running = self.running.keys();
-        let of_shard = running.filter_map(|id| Some((self.plan.shard_of(*id)?, *id)));
-        for (name, id) in BTreeMap::from_iter(of_shard) {
-            // The socket also works once `anonymous` has lost its permissions.
-            let main = self.running.keys().next().copied().unwrap_or(1);
-            let client = status_probe::as_owner(&self.plan, main, START_TIMEOUT)?;
-            if let Err(error) = client.create_shard(&name, self.plan.peer_address(id)).await {
-                say(&format!("going on without shard `{name}`: {error}"))?;
-            }
-        }
-        Ok(())
     }
 
     /// The last node's answer, once all running nodes agree on the leader.
@@ -236,9 +235,15 @@ impl Cluster {
         self.probe.of_any(&self.plan, running.unwrap_or(1)).await
     }
 
-    fn exited(&mut self, exit: &Exit) -> Result {
+    async fn exited(&mut self, exit: &Exit) -> Result {
         self.running.remove(&exit.id);
         let id = exit.id;
+        if exit.failed {
+            self.note_removal(id).await;
+        }
+        if let Some(why) = self.why_gone(id) {
+            return Ok(say(&format!("node {id} ended: {why}"))?);
+        }
         say(&format!("node {id} {}; {}", exit.how, again(id)))?;
         if exit.failed {
             say(self.plan.log_tail(id).lines().last().unwrap_or_default())?;
@@ -285,7 +290,7 @@ impl Cluster {
 
     async fn status(&self) -> Result {
         match self.ask_any().await {
-            Ok(seen) => say(&banner::table(&self.plan, &seen, &self.running))?,
+            Ok(seen) => say(&self.table(&seen).await)?,
             Err(error) => say(&format!("nobody answers: {error}"))?,
         }
         Ok(())

@@ -61,10 +61,6 @@ impl Plan {
             let text = format!("at most {NODES_MAX} nodes can run: lower --nodes or --shards");
             return Err(Failure::Usage(text));
         }
-        if args.archive && args.shards > 1 {
-            let text = "a cluster with several shards cannot have an archive yet: leave out --archive or --shards";
-            return Err(Failure::Usage(text.to_owned()));
-        }
         let mut files = FileSet::default();
         let signing_key = SigningKeyFile::keep_or_create(&args.data_dir, new_key, &mut files);
         let mut plan = Self {

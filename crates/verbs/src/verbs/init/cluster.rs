@@ -25,6 +25,10 @@ pub(super) struct Cluster {
     pub(super) id: String,
     /// Adding a node needs a login.
     pub(super) is_closed: bool,
+    /// The shard of these members, if there are several.
+    pub(super) shard: Option<String>,
+    /// The new nodes found a shard: they copy from these members, but do not join them.
+    pub(super) gets_new_shard: bool,
 }
 
 /// A member of the cluster, whether it is up or not.
@@ -74,6 +78,8 @@ impl Cluster {
         Ok(Self {
             id: show::hex(&newest.cluster_id),
             is_closed,
+            shard: None,
+            gets_new_shard: false,
             members: members.collect(),
             next_id: newest.next_node_id,
             tls: InUse::of(&answers),
@@ -88,7 +94,7 @@ impl Cluster {
 
     /// Fails if joining needs a login. A node's only login is its certificate, so nodes without one could not add themselves.
     pub(super) fn check_open(&self, nodes: &[Node]) -> Result {
-        if !self.is_closed {
+        if !self.is_closed || self.gets_new_shard {
             return Ok(());
         }
         let cluster_id = &self.id;

@@ -5,6 +5,7 @@ mod first_admin;
 pub(super) mod local;
 mod secure;
 mod service;
+mod shard;
 mod shared;
 pub(super) mod signing_key;
 
@@ -18,6 +19,7 @@ use self::first_admin::FirstAdmin;
 use self::secure::Secure;
 use self::signing_key::SigningKeyFile;
 use super::certificate::{Advised, time_for_programs, to_use_context, with_commands};
+use super::cluster::shards::advice_for;
 use super::host::{host_and_port, is_here, quoted_address};
 use crate::args::Init;
 use crate::failure::{Failure, Result};
@@ -62,14 +64,13 @@ fn machine(host: &str) -> &str {
 pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Result {
     let show = context.show;
     let cluster = match args.join {
-        true => Some(Cluster::ask(context).await?),
+        true => Some(shard::ask(context, args).await?),
         false => None,
     };
     let nodes = nodes(args, cluster.as_ref())?;
-    let entrance = match &cluster {
-        Some(cluster) => cluster.entrance(),
-        None => first_members(&nodes),
-    };
+    let joined = cluster.as_ref().filter(|it| !it.gets_new_shard);
+    let entrance = joined.map_or_else(|| first_members(&nodes), Cluster::entrance);
+    let entrance = entrance + &shard::setting(args);
     let mut files = FileSet::default();
     let secure = match (args.secure, &cluster) {
         (true, _) => Some(Secure::new(args, &nodes, cluster.as_ref(), &mut files).await?),
@@ -80,7 +81,7 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
         }
         (false, None) => None,
     };
-    let admin = (args.secure && !args.join)
+    let admin = (args.secure && !args.join && shard::name(args).is_none())
         .then(|| FirstAdmin::create(&args.to, server.new_token, &mut files));
     let signing_key = SigningKeyFile::for_nodes(args, cluster.as_ref(), server, &mut files);
     let shared = shared::of_nodes(args, &nodes, cluster.as_ref());
@@ -117,7 +118,13 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
     for (place, node) in nodes.iter().enumerate() {
         let file = quoted_path(&node.file);
         let copy = signing_key.as_ref().and_then(|key| key.command(node));
-        let next = Vec::from_iter(copy.into_iter().chain(next(node, &file, args.secure)));
+        let next = next(
+            node,
+            &file,
+            args.secure,
+            joined.and_then(|it| it.shard.as_deref()),
+        );
+        let next = Vec::from_iter(copy.into_iter().chain(next));
         let instead = node.replaces.map(|lost| {
             format!(", instead of node {lost}, which does not answer: only if its disk is lost")
         });
@@ -143,25 +150,30 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
         true => Advised::Running(context.global.context.as_deref()),
         false => Advised::New(admin.as_ref().map(|admin| admin.token_file.as_path())),
     };
-    tell_the_rest(&nodes, cluster.as_ref(), secure.as_ref(), advised);
+    let founded = shard::name(args).filter(|_| joined.is_none());
+    match founded {
+        Some(name) => show::remark(&shard::how_to_add(name, &nodes[0])),
+        None => show::remark(&how_to_reach(&nodes, joined, secure.as_ref(), advised)),
+    }
+    warn(&nodes, joined, cluster.as_ref(), secure.as_ref());
     Ok(())
 }
 
-/// Prints how to reach the nodes, and warnings about the setup.
-fn tell_the_rest(
+/// The addresses of the members that stay, and of the new nodes.
+fn endpoints(nodes: &[Node], joined: Option<&Cluster>) -> Vec<String> {
+    let members = joined.iter().flat_map(|cluster| &cluster.members);
+    let stays = |member: &&Member| nodes.iter().all(|node| node.replaces != Some(member.id));
+    let staying = members.filter(stays).map(|member| member.address.clone());
+    staying.chain(nodes.iter().map(|node| node.at(0))).collect()
+}
+
+fn how_to_reach(
     nodes: &[Node],
     cluster: Option<&Cluster>,
     secure: Option<&Secure>,
     advised: Advised<'_>,
-) {
-    let members = cluster.iter().flat_map(|cluster| &cluster.members);
-    let stays = |member: &&Member| nodes.iter().all(|node| node.replaces != Some(member.id));
-    let new = nodes.iter().map(|node| node.at(0));
-    let endpoints: Vec<String> = members
-        .filter(stays)
-        .map(|member| member.address.clone())
-        .chain(new)
-        .collect();
+) -> String {
+    let endpoints = endpoints(nodes, cluster);
     let to_reach = match secure.filter(|_| cluster.is_none_or(Cluster::has_certificates)) {
         Some(secure) => to_use_context(&endpoints, &secure.folder, advised),
         None => format!(
@@ -169,9 +181,15 @@ fn tell_the_rest(
             quoted_address(&endpoints.join(","))
         ),
     };
-    show::remark(&format!(
-        "then, from anywhere that reaches them:\n{to_reach}\n  ticketrail health --wait"
-    ));
+    format!("then, from anywhere that reaches them:\n{to_reach}\n  ticketrail health --wait")
+}
+
+fn warn(
+    nodes: &[Node],
+    joined: Option<&Cluster>,
+    cluster: Option<&Cluster>,
+    secure: Option<&Secure>,
+) {
     for node in nodes
         .iter()
         .filter(|node| node.place_on_machine > 0 && !node.is_here())
@@ -182,7 +200,7 @@ fn tell_the_rest(
             node.id, node.host
         ));
     }
-    let count = endpoints.len();
+    let count = endpoints(nodes, joined).len();
     if count.is_multiple_of(2) {
         show::remark(&format!(
             "warning: {count} nodes tolerate no more losses than {}; an odd number is better",
@@ -220,17 +238,18 @@ fn quoted_in_toml(text: &str) -> String {
 }
 
 /// The commands that start a node with the settings `file`: `ticketrail serve` if it is local, else those for the packaged service.
-fn next(node: &Node, file: &str, has_key: bool) -> Vec<String> {
+fn next(node: &Node, file: &str, has_key: bool, shard: Option<&str>) -> Vec<String> {
     let start = match node.is_here() {
         true => vec![format!("ticketrail serve --config {file}")],
         false => service::commands(node, file, has_key),
     };
     // The old node is removed only once the new one is a voter.
     let then = node.replaces.map(|lost| {
-        format!(
+        let commands = format!(
             "ticketrail cluster promote {} --wait --timeout 24h && ticketrail cluster remove {lost}",
             node.id
-        )
+        );
+        shard.map_or(commands.clone(), |it| advice_for(it, &commands))
     });
     start.into_iter().chain(then).collect()
 }
@@ -250,7 +269,8 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
         let (host, _) = member.address.rsplit_once(':').unwrap_or_default();
         *on_host.entry(machine(host)).or_default() += 1;
     }
-    let first_id = cluster.map_or(1, |cluster| cluster.next_id);
+    let joined = cluster.filter(|it| !it.gets_new_shard);
+    let first_id = joined.map_or(1, |cluster| cluster.next_id);
     let mut nodes: Vec<Node> = Vec::new();
     for (place, written) in args.nodes.iter().enumerate() {
         let written = written.trim();
@@ -280,18 +300,19 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
         let count = on_host.entry(machine(host)).or_default();
         *count += 1;
         let id = first_id + place as u64;
+        let label = super::cluster::shards::label(args.shard.as_deref(), id);
         let data_dir = match *count {
             1 => args.data_dir.clone(),
-            _ => PathBuf::from(format!("{}-{id}", args.data_dir.display())),
+            _ => PathBuf::from(format!("{}-{label}", args.data_dir.display())),
         };
         nodes.push(Node {
             id,
             host: host.to_owned(),
             port,
-            replaces: there.map(|lost| lost.id),
+            replaces: joined.and(there).map(|lost| lost.id),
             place_on_machine: *count - 1,
             data_dir,
-            file: in_folder(&args.to, &format!("ticketrail-{id}.toml")),
+            file: in_folder(&args.to, &format!("ticketrail-{label}.toml")),
         });
     }
     Ok(nodes)
@@ -343,6 +364,7 @@ mod tests {
             to: PathBuf::from("."),
             data_dir: PathBuf::from("/data"),
             join: !members.is_empty(),
+            shard: None,
             secure: false,
             ca_dir: None,
             names: Vec::new(),
@@ -358,6 +380,8 @@ mod tests {
         let cluster = Cluster {
             id: String::new(),
             is_closed: false,
+            shard: None,
+            gets_new_shard: false,
             members: (1..).zip(members).map(member).collect(),
             next_id: members.len() as u64 + 1,
             tls: InUse::default(),
@@ -409,7 +433,7 @@ mod tests {
         let nodes = beside(&["a:7400", "lost b:7400"], &["b"]).unwrap();
         assert_eq!((nodes[0].id, nodes[0].replaces), (3, Some(2)));
         assert_eq!(nodes[0].data_dir, Path::new("/data"));
-        let next = next(&nodes[0], "file", false);
+        let next = next(&nodes[0], "file", false, None);
         assert_eq!(
             next[4..],
             ["ticketrail cluster promote 3 --wait --timeout 24h && ticketrail cluster remove 2"]

@@ -42,6 +42,10 @@ impl Secure {
     fn of_new_cluster(args: &Init, nodes: &[Node], files: &mut FileSet) -> Result<Self> {
         // Do not reuse an existing CA implicitly: two clusters that share a CA would accept each other's nodes.
         if let (None, Some(there)) = (&args.ca_dir, CaFolder::file_in(&args.to)) {
+            if args.shard.is_some() {
+                let text = "the nodes of a shard need the cluster's CA: add --join, or for a restore --ca-dir DIR";
+                return Err(Failure::Usage(text.to_owned()));
+            }
             return Err(Failure::Refused(format!(
                 "`{}` already exists, and each cluster should have a CA of its own: name another directory with --to. To use this CA \
                  anyway, as for a backup that you restore, name its directory with --ca-dir",
@@ -247,6 +251,8 @@ mod tests {
                 settings: Vec::new(),
             }],
             next_id: 2,
+            shard: None,
+            gets_new_shard: false,
             tls: InUse(tls.map(|tls| (1, tls)).into_iter().collect()),
         }
     }
@@ -256,6 +262,7 @@ mod tests {
         let args = Init {
             nodes: vec!["b".to_owned()],
             join: true,
+            shard: None,
             secure: true,
             to: folder.to_owned(),
             ca_dir: None,

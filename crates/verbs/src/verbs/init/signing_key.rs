@@ -1,4 +1,4 @@
-//! The file from which nodes derive the access keys of SQS's clients. All nodes of a cluster need the same, so it is kept beside the CA.
+//! The file from which nodes derive the access keys for SQS and Service Bus. All nodes of a cluster need the same, so it is kept beside the CA.
 
 use std::path::{Path, PathBuf};
 
@@ -14,9 +14,10 @@ use crate::file_set::{FileSet, Readers, in_folder, is_there, quoted_path};
 use crate::server::{NewSigningKey, Server};
 use crate::show;
 
-/// The setting that names the file, and its section.
+/// The setting that names the file.
 pub(super) const SETTING: &str = "sqs.signing_key_file";
-const SECTION: &str = "sqs";
+/// The ports whose clients log in with access keys.
+const FLAGS: [&str; 2] = ["sqs", "servicebus"];
 const NAME: &str = "ticketrail-signing.key";
 
 pub(crate) struct SigningKeyFile(pub(crate) PathBuf);
@@ -35,7 +36,7 @@ impl SigningKeyFile {
         Self(path)
     }
 
-    /// The key that the new nodes get. Every secure cluster gets a file, but only nodes that serve SQS are told to read it, and
+    /// The key that the new nodes get. Every secure cluster gets a file, but only nodes with such a port are told to read it, and
     /// those that join members with a key.
     pub(super) fn for_nodes(
         args: &Init,
@@ -54,10 +55,10 @@ impl SigningKeyFile {
         }
         let folder = folder(args);
         let mut chosen = args.gateway_ports.0.iter();
-        let serves_sqs = chosen.any(|(protocol, _)| protocol.setting.0 == SECTION);
+        let needs_key = chosen.any(|(protocol, _)| FLAGS.contains(&protocol.flag));
         // The members may have a key from elsewhere, so a node that joins never gets a new one.
         if args.join && !is_there(&in_folder(folder, NAME)) {
-            if serves_sqs {
+            if needs_key {
                 show::remark(&format!(
                     "warning: there is no {}, so the new nodes accept no access keys. If the members have an `sqs.signing_key_file`, \
                      give the new nodes the same",
@@ -67,7 +68,7 @@ impl SigningKeyFile {
             return None;
         }
         let file = Self::keep_or_create(folder, server.new_signing_key, files);
-        serves_sqs.then_some(file)
+        needs_key.then_some(file)
     }
 
     /// The file in `folder`, if it has the members' key.
@@ -88,7 +89,7 @@ impl SigningKeyFile {
     /// Says what a new cluster's file is for. It is a secret even while no node reads it.
     pub(super) fn tell(args: &Init) {
         show::remark(&format!(
-            "{}: the key behind the access keys of SQS's clients; keep it secret, and keep a copy",
+            "{}: the key behind the access keys for SQS and Service Bus; keep it secret, and keep a copy",
             quoted_path(&in_folder(folder(args), NAME))
         ));
     }

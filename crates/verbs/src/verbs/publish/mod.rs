@@ -184,6 +184,10 @@ fn destination_json(args: &Publish) -> Value {
 
 /// Converts a publish error. If an exchange could not route the message, adds a command that explains why.
 fn explained(args: &Publish, error: Error) -> Failure {
+    if error.is(Reason::KeyRequired) {
+        let hint = "add --group-key KEY, or for lines of JSON --group-key-field FIELD";
+        return Failure::from(error).hint(hint);
+    }
     let is_unroutable = error.is(Reason::Unroutable);
     let failure = Failure::from(error);
     match &args.exchange {

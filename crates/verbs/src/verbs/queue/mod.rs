@@ -260,7 +260,10 @@ async fn update(
 ) -> Result {
     let source = Source::from(name.as_str());
     let Update { settings, fields } = planned_update(context, &source, &changes).await?;
-    let change = Change::to(context, &[(source.clone(), &settings)], consent).await?;
+    // `--keep forever` alone leaves compaction on.
+    let mut wanted = settings.clone();
+    wanted.keep_forever &= fields.contains(&"compact");
+    let change = Change::to(context, &[(source.clone(), &wanted)], consent).await?;
     if !change.confirm(context).await? {
         // `UpdateQueue` has no `validate_only`, so only the real call shows whether the cluster accepts it.
         if changes.settings.has_capacity {

@@ -63,8 +63,9 @@ const fn column(title: &'static str, priority: u8, kind: Kind, sort: Option<Sort
     }
 }
 
-const NODES: [Column; 9] = [
+const NODES: [Column; 10] = [
     column("NODE", 9, Number, None),
+    column("SHARD", 9, Text, None),
     column("ROLE", 8, Word, None),
     column("CLIENTS", 4, Word, None),
     column("VERSION", 2, Word, None),
@@ -90,8 +91,8 @@ const QUEUES: [Column; 12] = [
     column("STATE", 2, Text, None),
 ];
 
-/// Columns that apply only to streams and their groups. They are hidden in an empty table.
-const OF_STREAMS: [&str; 2] = ["KEPT", "LAG"];
+/// Columns that apply only to streams and their groups, or to several shards. They are hidden in an empty table.
+const UNUSUAL: [&str; 3] = ["KEPT", "LAG", "SHARD"];
 
 /// The number of lines needed to show everything.
 pub(super) fn height(seen: &Overview, view: &View, width: u16) -> u16 {
@@ -149,10 +150,17 @@ fn headline(seen: &Overview) -> Line<'static> {
         return Line::from(text);
     }
     let bold = Style::new().add_modifier(Modifier::BOLD);
-    let leader = match seen.leader_node_id {
-        Some(node) => Span::raw(format!("node {node} leads")),
-        None => Span::styled("no leader", bold.fg(Color::Red)),
+    let led = seen.shards.iter().filter(|it| it.leader_node_id.is_some());
+    let (leader, is_led) = match (seen.leader_node_id, led.count(), seen.shards.len()) {
+        (Some(node), _, 0) => (format!("node {node} leads"), true),
+        (None, _, 0) => ("no leader".to_owned(), false),
+        (_, led, all) => (format!("a leader in {led} of {all} shards"), led == all),
     };
+    let leader = match is_led {
+        true => Span::raw(leader),
+        false => Span::styled(leader, bold.fg(Color::Red)),
+    };
+    let term = show::only_if(seen.shards.is_empty(), || format!("   term {}", seen.term));
     let short: String = show::hex(&seen.cluster_id).chars().take(8).collect();
     let nodes = seen.nodes.len();
     let up = seen.nodes_up();
@@ -160,7 +168,7 @@ fn headline(seen: &Overview) -> Line<'static> {
         Span::styled(format!("cluster {short}"), bold),
         Span::raw("   "),
         leader,
-        Span::raw(format!("   {up} of {nodes} nodes up   term {}", seen.term)),
+        Span::raw(format!("   {up} of {nodes} nodes up{term}")),
     ])
 }
 
@@ -170,11 +178,9 @@ fn remarks(seen: &Overview, width: u16) -> Vec<String> {
     if let Some(error) = &seen.nodes_error {
         remarks.push(format!("no node answers: {}", error.message()));
     }
-    remarks.extend(
-        seen.publishes_refused
-            .as_ref()
-            .map(|refused| refused.message.clone()),
-    );
+    let refused = seen.publishes_refused.as_ref();
+    let refused = refused.filter(|_| seen.shards.is_empty());
+    remarks.extend(refused.map(|refused| refused.message.clone()));
     if let Some(error) = &seen.queues_error {
         remarks.push(format!(
             "queues as of {} ago: {} ({})",
@@ -183,15 +189,7 @@ fn remarks(seen: &Overview, width: u16) -> Vec<String> {
             error.reason()
         ));
     }
-    for node in &seen.nodes {
-        let why = node.why_not_well.as_deref();
-        remarks.extend(why.map(|why| show::node::not_well(node.node_id, why)));
-    }
-    if let Some(clock) = seen.clock {
-        let nodes = seen.nodes.iter();
-        let nodes = nodes.filter_map(|node| Some((node.node_id, node.tls.as_ref()?)));
-        remarks.extend(show::tls::remarks(nodes, clock.now()));
-    }
+    remarks.extend(super::nodes::remarks(seen));
     let parked = seen.queues.iter();
     let parked = parked.map(|queue| (queue.name.as_str(), queue.parked));
     remarks.extend(parked::summary(parked));
@@ -234,6 +232,7 @@ fn node_cells(node: &NodeRow) -> (Vec<String>, Style) {
     let bytes = |bytes: Option<u64>| bytes.map_or_else(|| "-".to_owned(), show_bytes);
     let cells = vec![
         node.node_id.to_string(),
+        show::name(&node.shard),
         node.role.map_or("-", show::node::role).to_owned(),
         node.client_address.clone(),
         node.server_version.clone(),
@@ -318,7 +317,7 @@ impl Drawn<'_> {
         // An empty column is omitted, unless it is the first.
         let says = |place: usize| {
             let mut cells = self.rows.iter().map(|(cells, _)| &cells[place]);
-            let is_usual = !OF_STREAMS.contains(&self.columns[place].title);
+            let is_usual = !UNUSUAL.contains(&self.columns[place].title);
             place == 0 || (self.rows.is_empty() && is_usual) || cells.any(|cell| !cell.is_empty())
         };
         let mut kept: Vec<(usize, u16)> = (0..self.columns.len())

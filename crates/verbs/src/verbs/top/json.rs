@@ -1,7 +1,8 @@
 //! The JSON output of `top`.
 
 use serde_json::{Value, json};
-use ticketrail_views::overview::{GroupRow, NodeRow, Overview, QueueRow};
+use ticketrail_views::json::node::in_shard;
+use ticketrail_views::overview::{GroupRow, NodeRow, Overview, QueueRow, ShardRow};
 
 use super::super::cluster::refused_json;
 use super::view::View;
@@ -10,7 +11,7 @@ use crate::show;
 /// One object per poll; the queues are in the order of the view.
 pub(super) fn object(seen: &Overview, view: &View) -> Value {
     let error = seen.error();
-    json!({
+    let mut object = json!({
         "cluster_id": show::hex(&seen.cluster_id),
         "leader_node_id": seen.leader_node_id,
         "term": seen.term,
@@ -22,6 +23,19 @@ pub(super) fn object(seen: &Overview, view: &View) -> Value {
         "more_groups": seen.more_groups,
         "queues_age_seconds": seen.queues_age.as_secs_f64(),
         "error": error.map(|error| json!({ "reason": error.reason(), "message": error.message() })),
+    });
+    if !seen.shards.is_empty() {
+        object["shards"] = seen.shards.iter().map(shard).collect();
+    }
+    object
+}
+
+fn shard(shard: &ShardRow) -> Value {
+    json!({
+        "shard": shard.name,
+        "leader_node_id": shard.leader_node_id,
+        "term": shard.term,
+        "publishes_refused": shard.publishes_refused.as_ref().map(refused_json),
     })
 }
 
@@ -39,7 +53,7 @@ fn node(node: &NodeRow) -> Value {
         "why_not_well": node.why_not_well,
         "state": show::node::state(&node.state),
     });
-    show::tls::with_json(object, node.tls.as_ref())
+    show::tls::with_json(in_shard(object, &node.shard), node.tls.as_ref())
 }
 
 fn queue(queue: &QueueRow) -> Value {

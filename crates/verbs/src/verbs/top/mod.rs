@@ -7,6 +7,7 @@
 
 mod draw;
 mod json;
+mod nodes;
 mod rows;
 mod view;
 

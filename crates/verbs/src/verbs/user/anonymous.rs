@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use ticketrail_client::proto::{Permission, Right, User};
+use ticketrail_views::audit::Logins;
 
 use crate::failure::Result;
 use crate::invocation::Context;
@@ -13,7 +14,7 @@ use crate::show::{self, access, quoted, user as shown};
 
 pub(super) async fn show(context: &Context) -> Result {
     let users = context.client.users().await?;
-    let activity = context.client.login_activity(ANONYMOUS).await?;
+    let activity = Logins::ask(&context.client, ANONYMOUS).await?;
     let (anonymous, others): (Vec<User>, Vec<User>) =
         users.into_iter().partition(|user| user.name == ANONYMOUS);
     let anonymous = anonymous.into_iter().next().unwrap_or_default();
@@ -24,7 +25,7 @@ pub(super) async fn show(context: &Context) -> Result {
     if context.show.is_json() {
         let mut object = shown::json(&anonymous);
         object["uses"] = uses.iter().map(access::json).collect::<Value>();
-        object["silent_node_ids"] = json!(activity.silent);
+        object = activity.with_silent(object);
         object["next"] = next.into();
         return Ok(context.show.json(&object)?);
     }

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 use ticketrail_client::proto::{SecretUse, UpdateUserRequest};
+use ticketrail_views::audit::Logins;
 
 use crate::args::{User, UserSettings};
 use crate::failure::{Failure, Result};
@@ -107,7 +108,7 @@ async fn list(context: &Context) -> Result {
 
 async fn show(context: &Context, name: &str) -> Result {
     let user = context.client.user(name).await?;
-    let activity = context.client.login_activity(name).await?;
+    let activity = Logins::ask(&context.client, name).await?;
     let mut uses: Vec<&SecretUse> = activity
         .nodes
         .iter()
@@ -124,7 +125,7 @@ async fn show(context: &Context, name: &str) -> Result {
             secret["last_used_at"] = json!(time_json(used.and_then(|one| one.last_at.as_ref())));
             secret["last_used_from"] = json!(used.map(|one| &one.host));
         }
-        object["silent_node_ids"] = json!(activity.silent);
+        object = activity.with_silent(object);
         return Ok(context.show.json(&object)?);
     }
     let secrets = match user.secrets.is_empty() {

@@ -1,13 +1,15 @@
 //! The schedules that keep publishing after their author is deleted or disabled. A schedule has no owner, so only the audit log knows
 //! who wrote it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use prost_types::Timestamp;
 use ticketrail_client::proto::ListAuditEntriesRequest;
 use ticketrail_client::{Reason, Result};
+use ticketrail_views::audit::{Entry, Log};
 
-use super::super::audit::{ENTRIES_MAX, newest};
+use super::super::audit::ENTRIES_MAX;
+
 use super::named;
 use crate::invocation::Context;
 use crate::show::access::order;
@@ -48,20 +50,30 @@ pub(super) async fn tell_remaining(context: &Context, user: &str) {
 async fn written_by(context: &Context, user: &str) -> Result<Vec<(String, String)>> {
     // The time of the user's last change, by namespace and name.
     let mut changes = BTreeMap::<String, BTreeMap<String, Option<Timestamp>>>::new();
+    let mut silent = BTreeSet::new();
     for action in WRITES.into_iter().chain([APPLY]) {
         let request = ListAuditEntriesRequest {
             user: user.to_owned(),
             action: action.to_owned(),
             ..ListAuditEntriesRequest::default()
         };
-        let (entries, _) = newest(context, request, ENTRIES_MAX).await?;
-        for entry in entries {
+        let page = Log::new(&context.client)
+            .newest(request, ENTRIES_MAX)
+            .await?;
+        silent.extend(page.silent.into_keys());
+        for Entry { entry, .. } in page.entries {
             if action != APPLY || WRITES.iter().any(|write| entry.detail.starts_with(*write)) {
                 let names = changes.entry(entry.namespace).or_default();
                 let last = names.entry(entry.name).or_default();
                 *last = std::cmp::max_by_key(*last, entry.time, |time| order(*time));
             }
         }
+    }
+    for shard in silent {
+        let (author, shard) = (named(user), name(&shard));
+        remark(&format!(
+            "warning: any schedules of {author} in shard `{shard}` keep publishing, and cannot be listed now"
+        ));
     }
     let mut found = Vec::new();
     for (namespace, names) in changes {

@@ -6,6 +6,7 @@ mod survey;
 use serde_json::{Value, json};
 use ticketrail_client::proto::{NodeTls, TlsPolicy};
 use ticketrail_tls::time_text;
+use ticketrail_views::json::node::in_shard;
 use ticketrail_views::overview::tls_policy;
 
 use crate::args::TlsChange;
@@ -16,7 +17,10 @@ use survey::{Member, Survey, TlsReport};
 
 pub(super) async fn run(context: &Context, change: Option<TlsChange>) -> Result {
     match change {
-        None | Some(TlsChange::Status) => status(context).await,
+        None | Some(TlsChange::Status) => context
+            .in_each_shard(context.shard(), status)
+            .await
+            .map(drop),
         Some(TlsChange::Require {
             clients_only,
             force,
@@ -34,9 +38,11 @@ pub(super) async fn run(context: &Context, change: Option<TlsChange>) -> Result 
 async fn status(context: &Context) -> Result {
     let survey = Survey::make(context).await?;
     if context.show.is_json() {
-        return Ok(context.show.json(&object(&survey))?);
+        let shard = context.shard().unwrap_or_default();
+        return Ok(context.show.json(&in_shard(object(&survey), shard))?);
     }
-    let mut parts = vec![nodes(&survey)];
+    let mut parts = Vec::from_iter(context.shard().map(|it| format!("shard `{it}`:")));
+    parts.push(nodes(&survey));
     parts.extend(certificates(&survey));
     let clients = survey::table(&survey.plain_clients);
     parts.extend(clients.map(|table| format!("clients without TLS:\n{table}")));

@@ -17,10 +17,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 pub(super) async fn set(context: &Context, wanted: TlsPolicy, force: bool) -> Result {
     if wanted != TlsPolicy::AllowPlain && !force {
-        check(context).await?;
+        context.in_each_shard(None, check).await?;
     }
     let set = context.client.set_tls_policy(wanted).await?;
-    let members = until_enforced(context, wanted).await?;
+    let enforced = async |it: &Context| until_enforced(it, wanted).await;
+    let members = context.in_each_shard(None, enforced).await?;
+    let members = Vec::from_iter(members.into_iter().flatten());
     let state = match wanted {
         TlsPolicy::Require => "TLS is required of clients and between nodes",
         TlsPolicy::RequireForClients => "TLS is required of clients",
