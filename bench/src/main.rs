@@ -1,7 +1,7 @@
 //! Ticketrail beside other brokers: each system's servers are started on this machine, put under the same
 //! loads by the same program, measured and ended again.
 //!
-//! `run` measures and appends to a file of results; `report` makes the page from that file. Start reading at
+//! `run` measures what you name, and `publish` all published figures. Start reading at
 //! [`run`], then `loads` (what is measured), `drivers` (how each system's client does it), `servers` (how each
 //! system is started) and `page` (what is told).
 
@@ -15,6 +15,7 @@ mod loads;
 mod machine;
 mod page;
 mod process_tree;
+mod published;
 mod results;
 mod run;
 mod servers;
@@ -39,13 +40,15 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Measures, appends each figure to the results as soon as it is there, and writes the page.
+    /// Measures, appends each figure to the results as soon as it is there, and writes their page.
     Run(RunArguments),
+    /// Builds a clean commit, measures all published figures in one run of about 45 minutes, and writes the published pages.
+    Publish(Setup),
+    /// Writes the published pages from `results.json`, without measuring.
+    Report,
     /// A process of the system `floor`; `run` starts them.
     #[command(hide = true)]
     FloorNode(floor::Node),
-    /// Writes the page from the results.
-    Report(Files),
 }
 
 #[derive(clap::Args)]
@@ -65,12 +68,18 @@ struct RunArguments {
     /// Seconds of the same load before that.
     #[arg(long, default_value_t = 2)]
     warm_up_seconds: u64,
-    /// The COUNT of each XREADGROUP, up to the prefetch that the consumers of other systems have.
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..))]
-    redis_count: u16,
     /// The program of Ticketrail, a release build.
-    #[arg(long, default_value = "../target/release/ticketrail")]
+    #[arg(long, default_value = run::RELEASE_BUILD)]
     ticketrail: PathBuf,
+    /// The file to which the figures are added. Their page is written beside it, with the extension `md`.
+    #[arg(long, default_value = "target/results.json")]
+    results: PathBuf,
+    #[command(flatten)]
+    setup: Setup,
+}
+
+#[derive(clap::Args)]
+struct Setup {
     /// Another program of Ticketrail, a release build, to be measured beside it as `ticketrail-before`.
     #[arg(long)]
     before: Option<PathBuf>,
@@ -83,25 +92,28 @@ struct RunArguments {
     /// Where servers keep their data while they run: up to 15 GB. On the disk to be measured, never in memory.
     #[arg(long, default_value = "target/data")]
     data: PathBuf,
-    #[command(flatten)]
-    files: Files,
-}
-
-#[derive(clap::Args)]
-struct Files {
-    /// The figures.
-    #[arg(long, default_value = page::RESULTS)]
-    results: PathBuf,
-    /// The page for people. With the default, the figures in README.md and docs/figures.md are written too.
-    #[arg(long, default_value = page::PAGE)]
-    page: PathBuf,
 }
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     match Arguments::parse().verb {
-        Verb::Run(arguments) => run::run(arguments).await,
+        Verb::Run(arguments) => {
+            let with_loads = |system: &System| (*system, arguments.loads.clone());
+            let plan = run::Plan {
+                loads: arguments.systems.iter().map(with_loads).collect(),
+                rounds: arguments.rounds,
+                seconds: arguments.seconds,
+                warm_up_seconds: arguments.warm_up_seconds,
+                ticketrail: arguments.ticketrail,
+            };
+            run::run(plan, &arguments.setup, &arguments.results).await?;
+            let page = arguments.results.with_extension("md");
+            page::write(&arguments.results, &page)?;
+            eprintln!("the figures are in {}", page.display());
+            Ok(())
+        }
+        Verb::Publish(setup) => published::publish(setup).await,
+        Verb::Report => page::write_published(),
         Verb::FloorNode(node) => floor::serve(node).await,
-        Verb::Report(files) => page::write(&files.results, &files.page),
     }
 }

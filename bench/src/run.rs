@@ -1,7 +1,7 @@
-//! One call of `run`: rounds of all systems, one after the other, so that whatever changes on the machine
+//! One run: rounds of all systems, one after the other, so that whatever changes on the machine
 //! meanwhile touches all of them.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
@@ -9,8 +9,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::drivers::{
-    Broker, Floor, Kafka, Nats, Publisher, REDIS_COUNT, Rabbitmq, Redis, RedisLists, RedisWait,
-    Ticketrail,
+    Broker, Floor, Kafka, Nats, Publisher, Rabbitmq, Redis, RedisLists, RedisWait, Ticketrail,
 };
 use crate::loads::{self, Load, Span};
 use crate::machine::Machine;
@@ -18,7 +17,7 @@ use crate::results::{Figures, Measurement, Outcome, Results, Run};
 use crate::servers::{Programs, Servers, grpc_endpoints};
 use crate::system::{System, kafka_home};
 use crate::versions::versions;
-use crate::{RunArguments, archive, page, user};
+use crate::{Setup, archive, user};
 
 /// How long servers may take until they serve.
 const READY_WITHIN: Duration = Duration::from_secs(120);
@@ -30,55 +29,64 @@ const JVM_WARM_UP: Duration = Duration::from_secs(30);
 /// What a load may take on top of its measured time.
 const LOAD_MAX: Duration = Duration::from_secs(240);
 
-pub(crate) async fn run(arguments: RunArguments) -> Result<()> {
-    tokio::select! {
-        done = all(&arguments) => done?,
-        _ = tokio::signal::ctrl_c() => bail!("interrupted; what was measured before is in the results"),
-    }
-    page::write(&arguments.files.results, &arguments.files.page)
+pub(crate) const RELEASE_BUILD: &str = "../target/release/ticketrail";
+
+/// What a run measures.
+pub(crate) struct Plan {
+    /// The systems in their order, each with its loads.
+    pub(crate) loads: Vec<(System, Vec<Load>)>,
+    pub(crate) rounds: u32,
+    pub(crate) seconds: u64,
+    pub(crate) warm_up_seconds: u64,
+    pub(crate) ticketrail: PathBuf,
 }
 
-async fn all(arguments: &RunArguments) -> Result<()> {
-    std::fs::create_dir_all(&arguments.data)?;
+/// Adds each figure to `file` as soon as it is there.
+pub(crate) async fn run(plan: Plan, setup: &Setup, file: &Path) -> Result<()> {
+    tokio::select! {
+        done = all(plan, setup, file) => done,
+        _ = tokio::signal::ctrl_c() => bail!("interrupted; what was measured before is in {}", file.display()),
+    }
+}
+
+async fn all(mut plan: Plan, setup: &Setup, file: &Path) -> Result<()> {
+    std::fs::create_dir_all(&setup.data)?;
     let programs = Programs {
-        ticketrail: arguments.ticketrail.clone(),
-        before: arguments.before.clone().unwrap_or_default(),
-        nats: arguments.nats.clone(),
-        rabbitmq: arguments.rabbitmq.clone(),
+        ticketrail: plan.ticketrail.clone(),
+        before: setup.before.clone().unwrap_or_default(),
+        nats: setup.nats.clone(),
+        rabbitmq: setup.rabbitmq.clone(),
         kafka: kafka_home(),
     };
-    let mut results = Results::load(&arguments.files.results)?;
+    plan.loads.retain(|(system, loads)| {
+        !loads.is_empty() && (*system != System::TicketrailBefore || setup.before.is_some())
+    });
+    let systems: Vec<_> = plan.loads.iter().map(|(system, _)| *system).collect();
+    let mut results = Results::load(file)?;
     results.runs.push(Run {
         begun_at: now(),
-        machine: Machine::look(&arguments.data)?,
-        versions: versions(&arguments.systems, &programs),
-        seconds: arguments.seconds,
-        warm_up_seconds: arguments.warm_up_seconds,
+        machine: Machine::look(&setup.data)?,
+        versions: versions(&systems, &programs),
+        seconds: plan.seconds,
+        warm_up_seconds: plan.warm_up_seconds,
     });
-    REDIS_COUNT.store(arguments.redis_count, Relaxed);
-    for round in 0..arguments.rounds {
-        let loads = arguments.loads.iter().copied();
-        let loads: Vec<_> = loads
-            .filter(|load| round == 0 || !load.is_done_once())
-            .collect();
-        let mut systems = arguments.systems.clone();
-        systems.retain(|system| *system != System::TicketrailBefore || arguments.before.is_some());
-        if round % 2 == 1 {
-            // Whoever comes first finds another machine than who comes last.
-            systems.reverse();
-        }
-        for system in &systems {
-            eprintln!(
-                "round {} of {}: {}",
-                round + 1,
-                arguments.rounds,
-                system.title()
-            );
+    let span = Span {
+        warm_up: Duration::from_secs(plan.warm_up_seconds),
+        first_messages: 0,
+        measured: Duration::from_secs(plan.seconds),
+    };
+    for round in 1..=plan.rounds {
+        for (system, loads) in &plan.loads {
+            eprintln!("round {round} of {}: {}", plan.rounds, system.title());
+            let mut loads = loads.clone();
+            loads.retain(|load| system.does(*load) && (round == 1 || !load.is_done_once()));
             let mut session = Session {
                 system: *system,
                 programs: &programs,
-                arguments,
+                data: &setup.data,
+                span,
                 results: &mut results,
+                file,
             };
             match system {
                 System::Ticketrail
@@ -88,7 +96,14 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                 | System::TicketrailTlsClients
                 | System::TicketrailUser
                 | System::TicketrailArchive
-                | System::TicketrailSqs => session.measure::<Ticketrail>(&loads).await?,
+                | System::TicketrailSqs
+                | System::TicketrailJms
+                | System::TicketrailJmsFailover
+                | System::TicketrailAmqp1
+                | System::TicketrailServiceBus
+                | System::TicketrailStomp
+                | System::TicketrailMqtt
+                | System::Activemq => session.measure::<Ticketrail>(&loads).await?,
                 System::Rabbitmq | System::TicketrailAmqp => {
                     session.measure::<Rabbitmq>(&loads).await?;
                 }
@@ -104,6 +119,8 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                 System::RedisWait => session.measure::<RedisWait>(&loads).await?,
             }
         }
+        // Whoever comes first finds another machine than who comes last.
+        plan.loads.reverse();
     }
     Ok(())
 }
@@ -112,23 +129,18 @@ async fn all(arguments: &RunArguments) -> Result<()> {
 struct Session<'a> {
     system: System,
     programs: &'a Programs,
-    arguments: &'a RunArguments,
+    data: &'a Path,
+    span: Span,
     results: &'a mut Results,
+    file: &'a Path,
 }
 
 impl Session<'_> {
     async fn measure<B: Broker>(&mut self, loads: &[Load]) -> Result<()> {
         for load in loads {
-            if !self.system.does(*load) {
-                continue;
-            }
             // Each load gets new servers, so that no figure depends on the loads before it.
             let mut servers = self.start::<B>().await?;
-            let span = Span {
-                warm_up: Duration::from_secs(self.arguments.warm_up_seconds),
-                first_messages: 0,
-                measured: Duration::from_secs(self.arguments.seconds),
-            };
+            let span = self.span;
             let watching = archive::watch(servers.endpoints());
             let measuring = async {
                 tokio::select! {
@@ -160,9 +172,16 @@ impl Session<'_> {
     async fn start<B: Broker>(&self) -> Result<Servers> {
         // SAFETY: takes and gives nothing. What others left unwritten shall not be written meanwhile.
         unsafe { libc::sync() };
-        let mut servers = Servers::start(self.system, self.programs, &self.arguments.data)?;
+        let mut servers = Servers::start(self.system, self.programs, self.data)?;
         user::forget();
-        ready::<B>(&mut servers).await?;
+        match self.system {
+            // Its client waits for it.
+            System::Activemq => {}
+            system if system.has_external_client() => {
+                ready_at::<B>(&mut servers, &grpc_endpoints()).await?
+            }
+            _ => ready::<B>(&mut servers).await?,
+        }
         if self.system == System::TicketrailUser {
             user::close(&servers.endpoints()).await?;
         }
@@ -188,17 +207,22 @@ impl Session<'_> {
             at: now(),
             outcome,
         });
-        self.results.save(&self.arguments.files.results)
+        self.results.save(self.file)
     }
 }
 
 /// Returns when each node answers and a queue of all of them confirms what comes by each.
 pub(crate) async fn ready<B: Broker>(servers: &mut Servers) -> Result<()> {
+    let endpoints = servers.endpoints();
+    ready_at::<B>(servers, &endpoints).await
+}
+
+async fn ready_at<B: Broker>(servers: &mut Servers, endpoints: &[String]) -> Result<()> {
     let begun = Instant::now();
     let mut attempt = 0;
     loop {
         attempt += 1;
-        let tried = timeout(ATTEMPT, probe::<B>(servers, &format!("ready-{attempt}"))).await;
+        let tried = timeout(ATTEMPT, probe::<B>(endpoints, &format!("ready-{attempt}"))).await;
         let tried = tried.context("no answer").and_then(|tried| tried);
         servers.check()?;
         match tried {
@@ -209,11 +233,10 @@ pub(crate) async fn ready<B: Broker>(servers: &mut Servers) -> Result<()> {
     }
 }
 
-async fn probe<B: Broker>(servers: &Servers, queue: &str) -> Result<()> {
-    let endpoints = servers.endpoints();
-    let broker = B::connect(&endpoints).await?;
+async fn probe<B: Broker>(endpoints: &[String], queue: &str) -> Result<()> {
+    let broker = B::connect(endpoints).await?;
     broker.create_queue(queue).await?;
-    for endpoint in &endpoints {
+    for endpoint in endpoints {
         // A node that is not of this cluster does not know the queue.
         let only = B::connect(std::slice::from_ref(endpoint)).await?;
         let mut publisher = only.publisher(queue, 0).await?;

@@ -35,6 +35,20 @@ pub(crate) enum System {
     TicketrailSqs,
     /// Ticketrail through its Kafka port, with librdkafka. Only when asked for by name, or with KAFKA_HOME.
     TicketrailKafka,
+    /// Ticketrail with ActiveMQ's Java client. Only when asked for by name, like the next six.
+    TicketrailJms,
+    /// The same with `failover:`.
+    TicketrailJmsFailover,
+    /// Ticketrail through AMQP 1.0.
+    TicketrailAmqp1,
+    /// Ticketrail through Service Bus's dialect of AMQP 1.0.
+    TicketrailServiceBus,
+    /// Ticketrail through STOMP.
+    TicketrailStomp,
+    /// Ticketrail through MQTT.
+    TicketrailMqtt,
+    /// One node.
+    Activemq,
     Rabbitmq,
     /// Kafka, syncing before each confirm. Needs KAFKA_HOME.
     KafkaSync,
@@ -55,7 +69,7 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 21] = [
+    pub(crate) const ALL: [Self; 28] = [
         Self::Ticketrail,
         Self::TicketrailThreads,
         Self::TicketrailBefore,
@@ -68,6 +82,13 @@ impl System {
         Self::TicketrailRedisLists,
         Self::TicketrailSqs,
         Self::TicketrailKafka,
+        Self::TicketrailJms,
+        Self::TicketrailJmsFailover,
+        Self::TicketrailAmqp1,
+        Self::TicketrailServiceBus,
+        Self::TicketrailStomp,
+        Self::TicketrailMqtt,
+        Self::Activemq,
         Self::Rabbitmq,
         Self::KafkaSync,
         Self::Kafka,
@@ -103,6 +124,13 @@ impl System {
             Self::TicketrailRedisLists => "Ticketrail, LPUSH",
             Self::TicketrailSqs => "Ticketrail, SQS",
             Self::TicketrailKafka => "Ticketrail, Kafka",
+            Self::TicketrailJms => "Ticketrail, JMS",
+            Self::TicketrailJmsFailover => "Ticketrail, JMS with failover",
+            Self::TicketrailAmqp1 => "Ticketrail, AMQP 1.0",
+            Self::TicketrailServiceBus => "Ticketrail, Service Bus",
+            Self::TicketrailStomp => "Ticketrail, STOMP",
+            Self::TicketrailMqtt => "Ticketrail, MQTT",
+            Self::Activemq => "ActiveMQ, 1 node",
             Self::Rabbitmq => "RabbitMQ",
             Self::KafkaSync => "Kafka, flush always",
             Self::Kafka => "Kafka, default",
@@ -145,6 +173,22 @@ impl System {
             Self::TicketrailKafka => {
                 "the same nodes through their Kafka ports, with librdkafka. Each publisher and each member has one partition. \
                  A member commits its position every 100 ms, instead of acknowledging each message."
+            }
+            Self::TicketrailJms => {
+                "the same nodes with ActiveMQ's Java client, at the leader. Sends that arrive together on a connection are one command."
+            }
+            Self::TicketrailJmsFailover => {
+                "the same with `failover:`. Each send is a command with its own request id, by which another node recognises it \
+                 when the client repeats it."
+            }
+            Self::TicketrailAmqp1 => "the same nodes through AMQP 1.0, in ActiveMQ's dialect.",
+            Self::TicketrailServiceBus => "the same in Service Bus's dialect, with locks.",
+            Self::TicketrailStomp => "the same nodes through STOMP, with a receipt for each send.",
+            Self::TicketrailMqtt => {
+                "the same nodes through MQTT, with QoS 1 and a persistent session."
+            }
+            Self::Activemq => {
+                "one node with KahaDB, and the Java client with `failover:`. A confirmed message is fsynced on that node."
             }
             Self::Rabbitmq => {
                 "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
@@ -191,7 +235,7 @@ impl System {
 
     pub(crate) fn nodes(self) -> usize {
         match self {
-            Self::Redis | Self::RedisLists => 1,
+            Self::Redis | Self::RedisLists | Self::Activemq => 1,
             _ => 3,
         }
     }
@@ -214,11 +258,25 @@ impl System {
         matches!(
             self,
             Self::TicketrailAmqp | Self::TicketrailRedis | Self::TicketrailRedisLists
+        ) || self.has_external_client() && self != Self::Activemq
+    }
+
+    /// Whether its client is a program of its own, and no driver.
+    pub(crate) fn has_external_client(self) -> bool {
+        matches!(
+            self,
+            Self::TicketrailJms
+                | Self::TicketrailJmsFailover
+                | Self::TicketrailAmqp1
+                | Self::TicketrailServiceBus
+                | Self::TicketrailStomp
+                | Self::TicketrailMqtt
+                | Self::Activemq
         )
     }
 
     /// Whether it is one of the usual systems with other settings or calls.
-    fn is_variant(self) -> bool {
+    pub(crate) fn is_variant(self) -> bool {
         self.is_gateway()
             || matches!(
                 self,
@@ -229,12 +287,21 @@ impl System {
                     | Self::TicketrailSqs
                     | Self::TicketrailKafka
                     | Self::RedisLists
+                    | Self::Activemq
             )
     }
 
     /// Whether it can be put under this load.
     pub(crate) fn does(self, load: Load) -> bool {
         match self {
+            Self::TicketrailAmqp1
+            | Self::TicketrailServiceBus
+            | Self::TicketrailStomp
+            | Self::TicketrailMqtt => load == Load::Batches,
+            _ if load == Load::Batches => false,
+            Self::TicketrailJms | Self::TicketrailJmsFailover | Self::Activemq => {
+                load == Load::Sync64
+            }
             Self::Ticketrail | Self::TicketrailBefore => true,
             Self::TicketrailThreads => matches!(
                 load,

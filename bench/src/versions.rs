@@ -30,16 +30,18 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
             | System::TicketrailRedis
             | System::TicketrailRedisLists
             | System::TicketrailSqs
-            | System::TicketrailKafka => {
+            | System::TicketrailKafka
+            | System::TicketrailJms
+            | System::TicketrailJmsFailover
+            | System::TicketrailAmqp1
+            | System::TicketrailServiceBus
+            | System::TicketrailStomp
+            | System::TicketrailMqtt => {
                 add(
                     "ticketrail",
                     says(Command::new(&programs.ticketrail).arg("--version")),
                 );
-                let commit = ["describe", "--always", "--dirty"];
-                add(
-                    "commit of this checkout",
-                    says(Command::new("git").args(commit)),
-                );
+                add("commit of this checkout", commit());
             }
             System::Rabbitmq => {
                 let packages = programs.rabbitmq.join("conda-meta");
@@ -66,6 +68,7 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
                 let version = says(Command::new(&programs.before).arg("--version"));
                 add("ticketrail, before", version);
             }
+            System::Activemq => add("activemq", package("libactivemq-java")),
             System::Floor => {}
             System::Redis | System::RedisLists | System::RedisWait => {
                 add("redis-server", package("redis-server"));
@@ -83,6 +86,11 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
         );
     }
     versions
+}
+
+/// It ends in `-dirty` if a file has changed since.
+pub(crate) fn commit() -> Option<String> {
+    says(Command::new("git").args(["describe", "--always", "--dirty"]))
 }
 
 fn package(name: &str) -> Option<String> {

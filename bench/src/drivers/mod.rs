@@ -24,7 +24,7 @@ pub(crate) use floor::Floor;
 pub(crate) use kafka::Kafka;
 pub(crate) use nats::Nats;
 pub(crate) use rabbitmq::Rabbitmq;
-pub(crate) use redis::{REDIS_COUNT, Redis, RedisLists, RedisWait};
+pub(crate) use redis::{Redis, RedisLists, RedisWait};
 pub(crate) use sqs::Sqs;
 pub(crate) use ticketrail::Ticketrail;
 pub(crate) use unary::{Grpc, Unary};
@@ -148,7 +148,7 @@ pub(crate) trait Publisher: Send + 'static {
 }
 
 pub(crate) trait Subscriber: Send + 'static {
-    /// Waits for a message; gives those that are there, at most [`RECEIVED_MAX`] or [`REDIS_COUNT`].
+    /// Waits for a message; gives those that are there, at most [`RECEIVED_MAX`], or with Redis the prefetch.
     fn receive(&mut self) -> impl Future<Output = Result<Vec<Bytes>>> + Send;
 
     /// Acknowledges what [`receive`](Subscriber::receive) gave, in the background where the library can.

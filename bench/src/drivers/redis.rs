@@ -1,7 +1,6 @@
 //! Redis Streams by the `redis` crate: pipelines of XADD, and a consumer group whose acknowledgements go
 //! with the next XREADGROUP. Lists get pipelines of LPUSH. It also drives Ticketrail's Redis port.
 
-use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -11,8 +10,6 @@ use redis::{AsyncConnectionConfig, Client, Value, cmd, pipe};
 
 use super::{Broker, Confirm, Publisher, Subscriber};
 
-/// The COUNT of each XREADGROUP, which `--redis-count` sets.
-pub(crate) static REDIS_COUNT: AtomicU16 = AtomicU16::new(0);
 /// How long one XREADGROUP waits.
 const BLOCK_MS: u64 = 1_000;
 /// How long WAIT waits.
@@ -83,7 +80,7 @@ impl Primary {
             queue: queue.to_owned(),
             group: GROUP.to_owned(),
             name: format!("worker-{place}"),
-            count: REDIS_COUNT.load(Relaxed).min(prefetch).into(),
+            count: prefetch.into(),
             held: Vec::new(),
             acknowledged: Vec::new(),
             // One of them trims for all.

@@ -11,6 +11,8 @@ const MIB: f64 = 1_048_576.0;
 /// The beginning of a measurement.
 pub(super) struct Begun {
     at: Instant,
+    /// The client's process, unless it is this one.
+    client: Option<u32>,
     messages: u64,
     server_cpu_us: f64,
     own_cpu_us: f64,
@@ -20,9 +22,14 @@ pub(super) struct Begun {
 impl Begun {
     /// With so many messages counted so far.
     pub(super) fn now(servers: &Servers, messages: u64) -> Self {
+        Self::with_client(servers, None, messages)
+    }
+
+    pub(super) fn with_client(servers: &Servers, client: Option<u32>, messages: u64) -> Self {
         Self {
+            client,
             server_cpu_us: process_tree::cpu_us_of(&servers.pids()),
-            own_cpu_us: process_tree::own_cpu_us(),
+            own_cpu_us: client_cpu_us(client),
             machine_cpu_us: process_tree::machine_cpu_us(),
             messages,
             at: Instant::now(),
@@ -33,7 +40,7 @@ impl Begun {
     pub(super) fn end(&self, servers: &Servers, messages: u64, body_bytes: usize) -> Figures {
         let seconds = self.at.elapsed().as_secs_f64();
         let server = process_tree::cpu_us_of(&servers.pids()) - self.server_cpu_us;
-        let own = process_tree::own_cpu_us() - self.own_cpu_us;
+        let own = client_cpu_us(self.client) - self.own_cpu_us;
         let machine = process_tree::machine_cpu_us() - self.machine_cpu_us;
         let messages = messages - self.messages;
         let each = messages.max(1) as f64;
@@ -53,6 +60,12 @@ impl Begun {
         figures.set_rate(messages as f64 / seconds, body_bytes);
         figures
     }
+}
+
+fn client_cpu_us(client: Option<u32>) -> f64 {
+    client.map_or_else(process_tree::own_cpu_us, |pid| {
+        process_tree::cpu_us_of(&[pid])
+    })
 }
 
 impl Figures {

@@ -5,6 +5,7 @@ mod consuming;
 mod delayed;
 mod drain;
 mod exchange;
+mod external;
 mod failover;
 mod flow;
 mod fsyncs;
@@ -152,10 +153,12 @@ pub(crate) enum Load {
     #[value(name = "unary-10")]
     #[serde(rename = "unary-10")]
     Unary10,
+    /// One connection that publishes, receives and acknowledges batches of 250. Only when asked for by name.
+    Batches,
 }
 
 impl Load {
-    pub(crate) const ALL: [Self; 35] = [
+    pub(crate) const ALL: [Self; 36] = [
         Self::EndToEnd,
         Self::Steady,
         Self::Publish,
@@ -191,6 +194,7 @@ impl Load {
         Self::Results,
         Self::Unary1,
         Self::Unary10,
+        Self::Batches,
     ];
 
     /// The loads of a run that names none.
@@ -199,7 +203,12 @@ impl Load {
         all.filter(|load| {
             !matches!(
                 load,
-                Self::IdsSteady | Self::Jobs | Self::Results | Self::Unary1 | Self::Unary10
+                Self::IdsSteady
+                    | Self::Jobs
+                    | Self::Results
+                    | Self::Unary1
+                    | Self::Unary10
+                    | Self::Batches
             )
         })
         .collect()
@@ -292,6 +301,7 @@ impl Load {
             Self::Results => "Jobs with results",
             Self::Unary1 => "Send, receive and delete one by one",
             Self::Unary10 => "Send, receive and delete in batches of ten",
+            Self::Batches => "Batches of 250 on one connection",
         }
     }
 
@@ -460,6 +470,11 @@ impl Load {
                 unary::CONNECTIONS
             ),
             Self::Unary10 => "The same with ten messages in each call.".to_owned(),
+            Self::Batches => format!(
+                "One connection to the leader publishes 250 messages of {BODY_BYTES} B, awaits their confirms and their deliveries, and \
+                 acknowledges each. The client is a Python program without a library, and it limits the rate. So \
+                 compare the servers' CPU."
+            ),
         }
     }
 }
@@ -474,6 +489,7 @@ pub(crate) async fn measure<B: Broker>(
         Load::EndToEnd => flow::end_to_end::<B>(servers, span).await,
         Load::Steady => flow::steady::<B>(servers, span).await,
         Load::Publish => flow::publish::<B>(servers, span).await,
+        Load::Sync64 if servers.system.has_external_client() => external::jms(servers, span).await,
         Load::Sync64 => sync::many::<B>(servers, span).await,
         Load::Sync1000 => sync::many_connections::<B>(servers, span).await,
         Load::Sync1 => sync::one::<B>(servers, span).await,
@@ -505,6 +521,7 @@ pub(crate) async fn measure<B: Broker>(
         Load::Results => jobs::measure(servers, true).await,
         Load::Unary1 => unary::measure(servers, span, 1).await,
         Load::Unary10 => unary::measure(servers, span, 10).await,
+        Load::Batches => external::batches(servers, span).await,
         Load::Failover => return failover::measure::<B>(servers).await,
     };
     Ok(vec![one?])

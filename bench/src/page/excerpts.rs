@@ -6,6 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
+use super::protocols;
 use super::rates::{CPU, P50, P99, RATE};
 use super::series::{Series, number, rounded};
 use super::summary::{FAILOVER, MEMORY};
@@ -73,21 +74,24 @@ fn excerpt(name: &str, results: &Results) -> Result<String> {
         "headline" => headline(results),
         "machine" => machine(results),
         "comparison" => Ok(comparison(results)),
+        "protocols" => Ok(protocols::protocols(results)),
+        "options" => Ok(protocols::options(results)),
         _ => bail!("there is no excerpt `{name}`"),
     }
 }
 
-fn median(results: &Results, system: System, load: Load, column: &Column<'_>) -> String {
+pub(super) fn median(results: &Results, system: System, load: Load, column: &Column<'_>) -> String {
     let median = column.series(results, load, system).median();
     median.map_or("-".to_owned(), rounded)
 }
 
 /// A system's title, with the version that was measured last.
-fn title(results: &Results, system: System) -> String {
+pub(super) fn title(results: &Results, system: System) -> String {
     let program = match system {
         System::Rabbitmq => "rabbitmq-server",
         System::Nats | System::NatsSync => "nats-server",
         System::Redis | System::RedisLists | System::RedisWait => "redis-server",
+        System::Activemq => "activemq",
         _ => "ticketrail",
     };
     let mut newest_first = results.runs.iter().rev();

@@ -3,6 +3,7 @@
 mod excerpts;
 mod fsyncs;
 mod memory;
+mod protocols;
 mod rates;
 mod series;
 mod shares;
@@ -26,10 +27,15 @@ use crate::system::System;
 /// The published results, as seen from `bench/`.
 pub(crate) const RESULTS: &str = "results.json";
 /// The published page.
-pub(crate) const PAGE: &str = "RESULTS.md";
+const PAGE: &str = "RESULTS.md";
 const GIB: f64 = (1 << 30) as f64;
 
-/// Writes the page. With the published one, it also writes the excerpts that other pages quote.
+/// Writes the published page, and the excerpts that other pages quote.
+pub(crate) fn write_published() -> Result<()> {
+    write(RESULTS.as_ref(), PAGE.as_ref())?;
+    excerpts::write(&Results::load(RESULTS.as_ref())?)
+}
+
 pub(crate) fn write(results: &Path, page: &Path) -> Result<()> {
     let loaded = Results::load(results)?;
     ensure!(
@@ -37,11 +43,7 @@ pub(crate) fn write(results: &Path, page: &Path) -> Result<()> {
         "{}: nothing was measured yet",
         results.display()
     );
-    fs::write(page, text(&loaded)?).with_context(|| page.display().to_string())?;
-    if page == Path::new(PAGE) {
-        excerpts::write(&loaded)?;
-    }
-    Ok(())
+    fs::write(page, text(&loaded)?).with_context(|| page.display().to_string())
 }
 
 fn text(results: &Results) -> Result<String> {
@@ -98,6 +100,7 @@ fn section(results: &Results, load: Load) -> String {
         | Load::Ids
         | Load::Jobs
         | Load::Results
+        | Load::Batches
         | Load::Backlog
         | Load::Replay => rates::throughput(results, load),
         Load::Sync64

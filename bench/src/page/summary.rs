@@ -125,7 +125,10 @@ const ROWS: [(&str, Load, Column<'_>); 36] = [
 ];
 
 pub(super) fn table(results: &Results) -> String {
-    let systems: Vec<_> = super::measured(results).collect();
+    // The variants are only in the tables of their loads, or this one would be too wide.
+    let systems: Vec<_> = super::measured(results)
+        .filter(|system| !system.is_variant())
+        .collect();
     let mut heading = vec![String::new()];
     heading.extend(systems.iter().map(|system| system.title().to_owned()));
     let mut rows = Vec::new();

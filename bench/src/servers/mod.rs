@@ -1,6 +1,7 @@
 //! The servers of one system, started on this machine with ports and folders of their own. Only what was
 //! started here is ended, by its process group, and all of it when [`Servers`] is dropped.
 
+mod activemq;
 mod floor;
 mod kafka;
 mod launch;
@@ -15,6 +16,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 
 use crate::system::System;
+pub(crate) use activemq::activemq_class_path;
 use launch::{Launch, Process};
 use ticketrail::Tls;
 pub(crate) use ticketrail::{grpc_endpoints, sqs_address};
@@ -57,6 +59,7 @@ impl Servers {
         remove(&folder)?;
         fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
         let folder = folder.canonicalize()?;
+        let with_port = |flag| ticketrail::plan_with_gateway(&folder, &programs.ticketrail, flag);
         let plan = match system {
             System::Ticketrail | System::TicketrailUser | System::TicketrailArchive => {
                 ticketrail::plan(&folder, &programs.ticketrail, Tls::Off)?
@@ -71,16 +74,18 @@ impl Servers {
             System::TicketrailTlsClients => {
                 ticketrail::plan(&folder, &programs.ticketrail, Tls::ForClients)?
             }
-            System::TicketrailAmqp => {
-                ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--amqp-listen")?
+            System::TicketrailAmqp | System::TicketrailAmqp1 | System::TicketrailServiceBus => {
+                with_port("--amqp-listen")?
             }
-            System::TicketrailRedis | System::TicketrailRedisLists => {
-                ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--redis-listen")?
-            }
+            System::TicketrailRedis | System::TicketrailRedisLists => with_port("--redis-listen")?,
             System::TicketrailSqs => ticketrail::plan_with_sqs(&folder, &programs.ticketrail)?,
-            System::TicketrailKafka => {
-                ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--kafka-listen")?
+            System::TicketrailKafka => with_port("--kafka-listen")?,
+            System::TicketrailJms | System::TicketrailJmsFailover => {
+                with_port("--activemq-listen")?
             }
+            System::TicketrailStomp => with_port("--activemq-stomp-listen")?,
+            System::TicketrailMqtt => with_port("--activemq-mqtt-listen")?,
+            System::Activemq => activemq::plan(&folder),
             System::Rabbitmq => rabbitmq::plan(&folder, &programs.rabbitmq)?,
             System::KafkaSync => {
                 kafka::plan(&folder, programs.kafka.as_deref(), kafka::Flush::Always)?

@@ -7,7 +7,7 @@ import javax.jms.Connection;
 import javax.jms.Session;
 import org.apache.activemq.ActiveMQConnectionFactory;
 
-/** The client of jms.py. For each number on its input, 64 sessions send 1 KiB one by one for so many milliseconds. It prints their count. */
+/** The JMS client of the load `sync-64`. For each number on its input, 64 sessions send 1 KiB one by one for so many milliseconds. It prints their count. */
 public class JmsProducers {
     static final int PRODUCERS = 64;
     /** As in the load `sync-64`. */
