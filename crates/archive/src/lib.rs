@@ -10,12 +10,14 @@
 //! | `settings` | a node's endpoint and credentials |
 //! | `transport` | HTTP/1.1 for `object_store`, on our TLS |
 //! | `explain` | the store's errors in an operator's words |
+//! | `folder` | a store that is a folder on a share |
 //! | `store` | [`Bucket`] on `object_store` |
 //!
 //! Start reading at [`open`].
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod explain;
+mod folder;
 mod settings;
 mod store;
 mod transport;
