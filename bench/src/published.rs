@@ -20,7 +20,7 @@ pub(crate) async fn publish(setup: Setup) -> Result<()> {
         "published figures name their commit: commit your changes first"
     );
     let built = Command::new("cargo")
-        .args(["build", "--release", "--locked"])
+        .args(["build", "--release", "--locked", "--target-dir=target"])
         .current_dir("..")
         .status()?;
     ensure!(built.success(), "the release build has failed");
