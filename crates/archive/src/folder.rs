@@ -45,9 +45,9 @@ pub(crate) async fn run<T: Send + 'static, F: Future<Output = T> + Send + 'stati
     Err(ArchiveError::Bucket(format!("the folder {root} {why}")))
 }
 
-/// Stores an object, and creates at most the folder that directly contains it.
+/// Stores an object. A cluster's folder is created only for an object directly in it, which is its owner.
 ///
-/// `object_store` would create all folders above it. If the share were unmounted just then, the only copy of a pack would go to this
+/// `object_store` would create all missing folders. If the share were unmounted just then, the only copy of a pack would go to this
 /// node's own disk, and be hidden by the next mount.
 pub(crate) async fn put(root: &Path, name: &str, pieces: Vec<Bytes>) -> Result<(), ArchiveError> {
     let (owned, path) = (root.to_owned(), root.join(name));
@@ -80,8 +80,15 @@ fn open(root: &Path) -> Result<LocalFileSystem, &'static str> {
 
 fn write(root: &Path, path: &Path, pieces: &[Bytes]) -> io::Result<()> {
     let folder = path.parent().unwrap_or(root);
-    if folder != root {
-        create_folder(root, folder)?;
+    if folder.parent() == Some(root) {
+        // It is private. If a group may write to the root, the nodes may be different users of that group.
+        let is_shared = root.metadata()?.permissions().mode() & 0o020 != 0;
+        create_folder(folder, if is_shared { 0o770 } else { 0o700 })?;
+    }
+    let is_inner = |it: &&Path| *it != root && it.parent() != Some(root);
+    let inner = Vec::from_iter(folder.ancestors().take_while(is_inner));
+    for folder in inner.into_iter().rev() {
+        create_folder(folder, 0o777)?;
     }
     let (mut file, staged) = stage(path)?;
     let written = pieces
@@ -95,17 +102,10 @@ fn write(root: &Path, path: &Path, pieces: &[Bytes]) -> io::Result<()> {
     written.and_then(|()| File::open(folder)?.sync_all())
 }
 
-fn create_folder(root: &Path, folder: &Path) -> io::Result<()> {
-    let parent = folder.parent().unwrap_or(root);
-    // A cluster's folder is private. If a group may write to the root, the nodes may be different users of that group.
-    let mode = match parent == root {
-        true if root.metadata()?.permissions().mode() & 0o020 == 0 => 0o700,
-        true => 0o770,
-        false => 0o777,
-    };
+fn create_folder(folder: &Path, mode: u32) -> io::Result<()> {
     match DirBuilder::new().mode(mode).create(folder) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
-        created => created.and_then(|()| File::open(parent)?.sync_all()),
+        created => created.and_then(|()| File::open(folder.join(".."))?.sync_all()),
     }
 }
 
@@ -140,5 +140,6 @@ mod tests {
         bucket.put("1/owner", Vec::new()).await.unwrap();
         pack().await.unwrap();
         assert_eq!(bucket.get("1/packs/2", None).await.unwrap(), "ab");
+        bucket.put("1/parts/3/0", Vec::new()).await.unwrap();
     }
 }
