@@ -237,6 +237,18 @@ def test_damage_shows_in_the_status_until_a_verify_is_clean(new_cluster, tmp_pat
 
 
 @FOR_OPERATORS
+def test_a_repair_writes_nothing_to_the_mount_point_of_an_unmounted_share(new_cluster, tmp_path):
+    cluster, store = new_cluster(), buckets.Folder(tmp_path)
+    folder = enabled(cluster, store)
+    folder.rename(tmp_path / "unmounted")
+    assert "mount the share" in cluster.cli("archive", "verify", "--repair", check=False).stderr
+    assert list(store.path.iterdir()) == []
+    folder.mkdir()
+    cluster.cli("archive", "verify", "--repair", check=False)
+    assert (folder / "owner").exists()
+
+
+@FOR_OPERATORS
 def test_nothing_waits_once_all_is_uploaded(new_cluster, tmp_path):
     cluster = new_cluster()
     enabled(cluster, buckets.Folder(tmp_path))

@@ -131,6 +131,14 @@ impl Archive {
                     "no node uses the folder without it",
                 )?
                 .err();
+                // After a repair in a mount point, uploads would go on there, and be hidden by the next mount.
+                if fault.is_some() && !objects.has_folder(row.id).await? {
+                    return Err(ArchiveError::Bucket(format!(
+                        "this node does not see the cluster's folder `{:016x}`: mount the share, or check the node's `archive.endpoint`. \
+                         Only if the folder is lost for good, create an empty one, and verify again",
+                        row.id.0
+                    )));
+                }
                 if let Some(fault) = fault.as_mut().filter(|_| repair) {
                     objects.put_owner(row.id, &self.owner()).await?;
                     fault.is_repaired = true;

@@ -127,6 +127,15 @@ impl Objects {
         Ok(found)
     }
 
+    /// Whether the bucket has an archive's folder, even an empty one.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn has_folder(&self, id: ArchiveId) -> Result<bool, ArchiveError> {
+        let names = self.list("").await?;
+        Ok(names.iter().any(|name| number(name) == Some(id.0)))
+    }
+
     /// The cluster that writes to an archive.
     ///
     /// # Errors
