@@ -10,7 +10,7 @@ import ticketrail
 from support import objects, wait_for
 from support.shards import added, new_shard
 from support.site import Site
-from test_shards import refusal
+from test_shards import outage, refusal
 from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
 
 
@@ -67,7 +67,7 @@ def test_one_backup_restores_all_shards(main, events):
     assert "attach `events`" in restore(main, nightly)
     assert "shard create events" in restore(events, nightly)
     wait_for(main.nodes[0].serves)
-    assert "not been attached" in refusal(main, "publish", "jobs", "early", namespace="clicks")
+    assert "not been attached" in outage(main, "publish", "jobs", "early", namespace="clicks")
     assert "attached again" in attach(main, events)
     for cluster in main, events:
         assert (messages(cluster, "clicks"), messages(cluster, "default")) == (["of clicks"], ["of default"])
@@ -85,7 +85,7 @@ def test_a_backup_is_whole_or_leaves_nothing(main, events):
 
     # The part of `main` comes last.
     main.nodes[0].kill()
-    assert "admin socket); this is about shard `main`" in refusal(events, "backup", "--to=half")
+    assert "admin socket); this is about shard `main`" in outage(events, "backup", "--to=half")
     assert not (events.folder / "half").exists()
     assert "only the shard `events`" in events.cli("backup", "--to=part", "--shard=events").stdout
 
@@ -105,7 +105,7 @@ def test_a_restored_shard_replaces_only_one_that_is_gone(main, events):
         restore(restored, main.folder / "nightly", main)
         command = ("shard", "create", "events", "--peer", new.peer)
         wait_for(lambda: "still answer" in refusal(main, *command))
-        assert "not been attached" in refusal(restored, "publish", "jobs", "early", namespace="clicks")
+        assert "not been attached" in outage(restored, "publish", "jobs", "early", namespace="clicks")
         old.kill()
         assert "namespace `moved`" in refusal(main, *command)
         delete(main, "moved")

@@ -201,9 +201,14 @@ def main(new_cluster):
 
 
 def refusal(cluster, *arguments, **options):
-    done = cluster.cli("--timeout=3s", *arguments, check=False, **options)
+    done = cluster.cli(*arguments, check=False, **options)
     assert done.returncode != 0, done.stdout
     return done.stderr
+
+
+def outage(cluster, *arguments, **options):
+    """A refusal that the client retries until its timeout. A node may take 2 s for each."""
+    return refusal(cluster, "--timeout=6s", *arguments, **options)
 
 
 def test_a_shard_is_added_used_and_removed(main):
@@ -214,6 +219,7 @@ def test_a_shard_is_added_used_and_removed(main):
         assert "created" in shard.cli("namespace", "create", "clicks", "--shard=events").stdout
         assert "cannot move" in refusal(main, "namespace", "create", "clicks", "--shard=main")
         assert "`clicks`" in refusal(main, "shard", "remove", "events")
+        assert "needs no attaching" in refusal(main, "shard", "create", "main", "--peer", main.nodes[0].peer)
         assert "cannot be removed" in refusal(main, "shard", "remove", "main")
         listed = map(json.loads, shard.cli("--output=json", "shard", "list").stdout.splitlines())
         assert {it["name"]: it["namespaces"] for it in listed} == {"main": ["default"], "events": ["clicks"]}
@@ -229,7 +235,7 @@ def test_a_shard_is_added_used_and_removed(main):
 def test_a_shard_serves_nobody_before_a_cluster_has_it(main):
     with contextlib.closing(new_shard(main, "events")) as shard:
         shard.nodes[0].launch()
-        wait_for(lambda: "shard create" in refusal(shard, "queue", "create", "jobs"))
+        wait_for(lambda: "shard create" in outage(shard, "queue", "create", "jobs"))
 
 
 @pytest.mark.parametrize("trouble", ["kill", "freeze"])
@@ -241,7 +247,7 @@ def test_a_shard_that_is_away_affects_only_its_namespaces(main, trouble):
             main.cli("queue", "create", "jobs", namespace=namespace)
             main.cli("publish", "jobs", namespace, namespace=namespace)
         getattr(node, trouble)()
-        assert "shard `events`" in refusal(main, "publish", "jobs", "lost", namespace="clicks")
+        assert "shard `events`" in outage(main, "publish", "jobs", "lost", namespace="clicks")
         assert "default" in main.cli("receive", "jobs", "--ack").stdout
         assert "clicks" in main.cli("namespace", "list").stdout
         node.kill()
@@ -257,8 +263,9 @@ def test_without_main_a_shard_goes_on_only_if_there_are_no_users(main):
         first.kill()
         shard.cli("publish", "jobs", "one", namespace="clicks")
         first.start()
-        main.cli("user", "create", "ops")
-        shard.cli("whoami")
+        token = main.cli("user", "create", "ops").stdout.strip()
+        # Only a login shows that the shard has copied the user.
+        shard.cli("whoami", env={"TICKETRAIL_TOKEN": token})
         first.kill()
         publish = ("--timeout=2s", "publish", "jobs", "two")
         wait_for(lambda: shard.cli(*publish, namespace="clicks", check=False).returncode != 0)
@@ -274,7 +281,7 @@ def test_nodes_that_have_lost_all_disks_do_not_take_the_place_of_their_shard(mai
         node.data.rename(node.folder / "lost")
         node.launch()
         wait_for(lambda: "other disks" in refusal(main, "shard", "create", "events", "--peer", node.peer))
-        assert "shard `events`" in refusal(main, "queue", "create", "jobs", namespace="clicks")
+        assert "shard `events`" in outage(main, "queue", "create", "jobs", namespace="clicks")
 
 
 def test_a_relay_follows_the_leader_and_the_members_of_a_shard(main):
@@ -316,6 +323,7 @@ def test_a_main_that_has_lost_its_disk_stops_no_shard(main):
         (first,), (node,) = main.nodes, shard.nodes
         first.kill()
         first.data.rename(first.folder / "lost")
+        wait_for(lambda: "cannot follow the shard `main`" in node.log())
         first.start()
         wait_for(lambda: "lost their disks" in node.log() or not node.is_running())
         assert node.is_running()

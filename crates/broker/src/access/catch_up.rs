@@ -3,6 +3,7 @@
 //! A node catches up before each refusal. To allow a call, it must have caught up within [`FRESH_FOR`]. In a shard other than `main`,
 //! that includes the catalog.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -23,6 +24,8 @@ const STREAM_WAIT_MAX: Duration = Duration::from_secs(3);
 const WAIT_MAX: Duration = Duration::from_secs(2);
 /// The minimum interval between requests to the leader, however many callers are refused.
 const ROUND_MIN: Duration = Duration::from_millis(5);
+/// How many different reasons are logged while `main` is away.
+const REASONS_MAX: usize = 32;
 
 /// Runs one catch-up round at a time. A round serves all callers that asked before it began.
 #[derive(Default)]
@@ -37,7 +40,7 @@ pub(super) struct CatchUp {
 
 /// Catches up in the background, so that no call on a healthy node has to wait for it.
 pub(crate) async fn keep_fresh(access: Arc<Access>) {
-    let mut copied_at = Instant::now();
+    let (mut copied_at, mut logged) = (Instant::now(), BTreeSet::new());
     loop {
         sleep(FRESH_FOR / 3).await;
         let has_users = access.directory.is_current() && access.directory.has_users();
@@ -45,8 +48,17 @@ pub(crate) async fn keep_fresh(access: Arc<Access>) {
             let failure = access.catch_up(Instant::now() + FRESH_FOR).await.err();
             if failure.is_none() {
                 copied_at = Instant::now();
+                logged.clear();
             }
-            access.note_main_away(failure.filter(|_| copied_at.elapsed() > STREAM_WAIT_MAX));
+            let failure = failure.filter(|_| copied_at.elapsed() > STREAM_WAIT_MAX);
+            // The first reason is often only that `main` is down, and a later one tells what to do.
+            if let Some(why) = &failure
+                && logged.len() < REASONS_MAX
+                && logged.insert(why.message().to_owned())
+            {
+                tracing::warn!(%why, "this node cannot follow the shard `main`");
+            }
+            access.note_main_away(failure);
         } else if has_users {
             // The calls that need the users report the failure.
             let _ = access.catch_up(Instant::now() + FRESH_FOR).await;
@@ -68,11 +80,10 @@ impl Access {
     }
 
     fn note_main_away(&self, why: Option<Problem>) {
-        let before = std::mem::replace(&mut *lock(&self.catch_up.main_away), why.clone());
-        match (before, why) {
-            (None, Some(why)) => tracing::warn!(%why, "this node cannot follow the shard `main`"),
-            (Some(_), None) => tracing::info!("this node follows the shard `main` again"),
-            _ => {}
+        let is_back = why.is_none();
+        let before = std::mem::replace(&mut *lock(&self.catch_up.main_away), why);
+        if is_back && before.is_some() {
+            tracing::info!("this node follows the shard `main` again");
         }
     }
 

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::slice;
 
 use ticketrail_core::command::{ChangeCatalog, CopyCatalog, PlaceNamespace};
-use ticketrail_core::shard::{SHARD_NAME, Shard, ShardId, ShardNode, is_shard_name};
+use ticketrail_core::shard::{MAIN, SHARD_NAME, Shard, ShardId, ShardNode, is_shard_name};
 use ticketrail_core::{Row, State};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::peer::ask_shard_request::Question;
@@ -43,6 +43,10 @@ impl AuthorizedBroker {
         self.require_admin_at_main().await?;
         if !is_shard_name(name) {
             return Err(Problem::invalid_field("name", SHARD_NAME));
+        }
+        if name == MAIN {
+            let why = "`main` always exists, and needs no attaching after a restore: create only the other shards";
+            return Err(refused(why.to_owned()));
         }
         let (shards, log) = (&self.broker().access().shards, self.log());
         log.await_version(&change(ChangeCatalog::Remove(ShardId::MAIN)), deadline)
