@@ -68,7 +68,7 @@ impl AuthorizedBroker {
         self.caller().require_admin().await?;
         self.log().read_barrier(deadline).await?;
         if self.log().hub.state_version() < ARCHIVE {
-            return Err(Problem::not_yet("an archive"));
+            return Err(Problem::being_upgraded("an archive"));
         }
         let (archive, url) = (self.broker().archive(), request.url.trim_end_matches('/'));
         let Some(row) = archive.row() else {
