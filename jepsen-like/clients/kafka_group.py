@@ -154,12 +154,15 @@ class Topic:
     def _disturb(self, fate: Callable[[Member], Member]) -> None:
         """The oldest member meets its fate while it has records that it has not committed."""
         until(lambda: all(len(member.committed) == PARTITIONS // MEMBERS for member in self._members))
-        member = self._members[0]
+        member, nodes = self._members[0], set(tester.nodes())
         with member.held():
             until(lambda: member.is_held)
             successor = fate(member)
         self._members = [*self._members[1:], successor]
-        until(lambda: not successor.is_fenced)
+        # If several nodes were replaced while it was frozen, it may know no address of the cluster any more.
+        until(lambda: not successor.is_fenced or len(nodes - set(tester.nodes())) > 1)
+        if successor.is_fenced:
+            self._members[-1] = self._kill(successor)
 
     def _kill(self, member: Member) -> Member:
         member.kill()
