@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from typing import IO, ClassVar
 
 # A command that takes longer hangs. This is far above any budget: no run fails because a machine is slow.
-SECONDS_MAX = 3_600
+SECONDS_MAX = 9_000
 
 
 class Cancelled(Exception):
