@@ -247,7 +247,9 @@ def test_a_shard_that_is_away_affects_only_its_namespaces(main, trouble):
             main.cli("queue", "create", "jobs", namespace=namespace)
             main.cli("publish", "jobs", namespace, namespace=namespace)
         getattr(node, trouble)()
-        assert "shard `events`" in outage(main, "publish", "jobs", "lost", namespace="clicks")
+        # That is shorter than a relay waits for a frozen node.
+        publish = ("--timeout=1s", "publish", "jobs", "lost")
+        wait_for(lambda: "shard `events`" in refusal(main, *publish, namespace="clicks"))
         assert "default" in main.cli("receive", "jobs", "--ack").stdout
         assert "clicks" in main.cli("namespace", "list").stdout
         node.kill()

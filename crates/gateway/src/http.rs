@@ -92,7 +92,7 @@ where
     let request = http::Request::from_parts(head.clone(), body.map_err(Into::into).boxed_unsync());
     let answer = timeout(
         CALL_TIME_MAX,
-        gateway.relay_request(connection, shard, request),
+        gateway.relay_request(connection, shard, request, None),
     )
     .await;
     let answer = answer.unwrap_or_else(|_| Err(Problem::outcome_unknown(RETRY_AFTER)));

@@ -16,7 +16,7 @@ use ticketrail_gateway::Gateway;
 use ticketrail_gateway::listen::Connection;
 use ticketrail_proto::error::{Problem, without_nodes};
 use tokio::sync::oneshot;
-use tokio::time::{sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::body::Body;
 use tonic::codegen::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use tonic::codegen::http::request::Parts;
@@ -75,7 +75,9 @@ where
                     Err(problem) => refused(problem),
                 }
             }
-            Ok(Some(shard)) => relay(gateway, connection, shard, parts, body).await,
+            Ok(Some(shard)) => {
+                relay(gateway, connection, shard, parts, body, arrival.cut_off).await
+            }
             Err(problem) => refused(problem),
         }
     });
@@ -120,14 +122,19 @@ async fn relay(
     shard: ShardId,
     mut parts: Parts,
     body: Body,
+    cut_off: Instant,
 ) -> Response<Body> {
     let kind = kind_of(parts.uri.path());
     let is_stream = matches!(kind, Some(CallKind::Consume | CallKind::PublishStream));
     parts.extensions.clear();
     let request = Request::from_parts(parts, body.map_err(Into::into).boxed_unsync());
-    let mut answer = match gateway.relay_request(&connection, shard, request).await {
-        Ok(answer) => answer,
-        Err(problem) => return refused(problem),
+    // The client must learn before its deadline that nothing was sent, or the outcome is unknown to it.
+    let send_by = cut_off - cut_off.saturating_duration_since(Instant::now()) / 2;
+    let answer = gateway.relay_request(&connection, shard, request, Some(send_by));
+    let mut answer = match timeout_at(cut_off, answer).await {
+        Ok(Ok(answer)) => answer,
+        Ok(Err(problem)) => return refused(problem),
+        Err(_) => return refused(deadline_passed()),
     };
     if is_unavailable(answer.headers()) {
         gateway.leave_tunnel(&connection, shard);
@@ -208,7 +215,9 @@ pub(crate) async fn ask<A: Message + Default>(
     headers.remove(NO_FORWARD);
     *request.headers_mut() = headers;
     let unknown = || Problem::outcome_unknown(limits::RETRY_AFTER);
-    let answer = gateway.relay_request(connection, shard, request).await?;
+    let answer = gateway
+        .relay_request(connection, shard, request, None)
+        .await?;
     let (head, body) = answer.into_parts();
     let body = body.collect().await.map_err(|_| unknown())?;
     let mut status = body.trailers().cloned().unwrap_or(head.headers);

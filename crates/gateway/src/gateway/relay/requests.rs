@@ -10,6 +10,7 @@ use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use ticketrail_core::shard::ShardId;
 use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::{Instant, timeout_at};
 
 use crate::gateway::Gateway;
 use crate::limits;
@@ -21,32 +22,26 @@ impl Gateway {
     /// Sends a request to another shard, and returns the head of its answer.
     ///
     /// # Errors
-    /// `NO_LEADER` if it was not sent, and `OUTCOME_UNKNOWN` if the tunnel has broken since.
+    /// `NO_LEADER` if it was not sent, as when no tunnel is open at `send_by`, and `OUTCOME_UNKNOWN` if the tunnel has broken since.
     #[inline(never)]
     pub fn relay_request<'a>(
         &'a self,
         connection: &'a Connection,
         shard: ShardId,
         request: Request<RelayedBody>,
+        send_by: Option<Instant>,
     ) -> BoxFuture<'a, Result<Response<Incoming>, Problem>> {
         Box::pin(async move {
-            let slot = Arc::clone(lock(&connection.relaying.tunnels).entry(shard).or_default());
-            let mut slot = slot.lock().await;
-            let mut open = slot.take();
-            let is_ready = match &mut open {
-                Some(Sender::Http1(sender)) => sender.ready().await.is_ok(),
-                Some(Sender::Http2(sender)) => sender.ready().await.is_ok(),
-                None => false,
+            let send = self.send(connection, shard, request);
+            let sent = match send_by {
+                Some(send_by) => timeout_at(send_by, send).await,
+                None => Ok(send.await),
             };
-            let sender = match open.filter(|_| is_ready) {
-                Some(sender) => sender,
-                None => self.connect(connection, shard, request.version()).await?,
-            };
-            let answer = match slot.insert(sender) {
-                Sender::Http1(sender) => sender.send_request(request).boxed(),
-                Sender::Http2(sender) => sender.send_request(request).boxed(),
-            };
-            drop(slot);
+            let answer = sent.unwrap_or_else(|_| {
+                let name = self.broker.shard(shard).unwrap_or_default().name;
+                let message = format!("no node of shard `{name}` has answered in time");
+                Err(Problem::new(Reason::NoLeader, message).retry_after(limits::RETRY_AFTER))
+            })?;
             let answer = answer.await;
             answer.map_err(|_| Problem::outcome_unknown(limits::RETRY_AFTER))
         })
@@ -62,6 +57,31 @@ impl Gateway {
         self.stopping.drains().await;
         connection.relaying.ended.cancel();
         std::future::pending().await
+    }
+
+    /// Nothing is sent before its last step.
+    async fn send(
+        &self,
+        connection: &Connection,
+        shard: ShardId,
+        request: Request<RelayedBody>,
+    ) -> Result<BoxFuture<'static, hyper::Result<Response<Incoming>>>, Problem> {
+        let slot = Arc::clone(lock(&connection.relaying.tunnels).entry(shard).or_default());
+        let mut slot = slot.lock().await;
+        let mut open = slot.take();
+        let is_ready = match &mut open {
+            Some(Sender::Http1(sender)) => sender.ready().await.is_ok(),
+            Some(Sender::Http2(sender)) => sender.ready().await.is_ok(),
+            None => false,
+        };
+        let sender = match open.filter(|_| is_ready) {
+            Some(sender) => sender,
+            None => self.connect(connection, shard, request.version()).await?,
+        };
+        Ok(match slot.insert(sender) {
+            Sender::Http1(sender) => sender.send_request(request).boxed(),
+            Sender::Http2(sender) => sender.send_request(request).boxed(),
+        })
     }
 
     /// The tunnel's task ends with the client's connection at the latest. It is then cut before any of its calls is cancelled, since the
