@@ -153,8 +153,8 @@ class Referee:
 
         Those of one reject leave in the order of their publishes, and in RabbitMQ in that of their deliveries. A close
         returns the oldest delivery first, to count it, and a full queue evicts it at once. RabbitMQ evicts when all
-        are back. Deliveries with different priorities do not show the order of their publishes. RabbitMQ's quorum
-        queue rejects the message of each `basic.get` by itself, in no promised order.
+        are back. Deliveries with different priorities do not show the order of their publishes. RabbitMQ rejects
+        those of `basic.get` apart from a consumer's, in no promised order, and in a quorum queue each by itself.
         """
         client, queues = self.side.clients[step.client], self.side.queues
         if step.arguments.get("how") == "reject" and client.held:
@@ -166,7 +166,8 @@ class Referee:
         return any(
             self.ranks[Stay.of(first)] > self.ranks[Stay.of(second)]
             or ("x-max-priority" in queues[first["queue"]] and first.get("priority") != second.get("priority"))
-            or (is_quorum(queues[first["queue"]]) and "by get" in first | second)
+            or ("by get" in first) != ("by get" in second)
+            or (is_quorum(queues[first["queue"]]) and "by get" in first)
             for first, second in itertools.combinations(messages, 2)
             if first["queue"] == second["queue"] and EXCHANGE in queues[first["queue"]]
         )
