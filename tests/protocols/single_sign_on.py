@@ -3,9 +3,10 @@
 import contextlib
 import re
 
+import requests
 from adapters import Access, new_name
 from providers import AUDIENCE, CLIENT_ID, CLIENT_SECRET
-from support import Site, wait_for
+from support import PATIENCE_S, Site, wait_for
 
 WORKERS = """
 [[providers.company.rules]]
@@ -28,6 +29,9 @@ class SignOnSite(Site):
         with contextlib.ExitStack() as unless_ready:
             unless_ready.push(self)
             self.require_login()
+            # The console notices that within a second, and its pages then reload.
+            session = f"{self.console}/api/session"
+            wait_for(lambda: requests.get(session, verify=self.ca, timeout=PATIENCE_S).json()["state"] == "needs_login")
             unless_ready.pop_all()
         return self
 
