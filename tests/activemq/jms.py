@@ -1,6 +1,7 @@
 """ActiveMQ's Java client, in a JVM inside this process."""
 
 import contextlib
+import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -25,6 +26,9 @@ def jars(*names: str) -> list[str]:
 
 assert Path(jars()[0]).exists(), "install the Debian package libactivemq-java"
 jpype.config.destroy_jvm = False
+# JPype publishes a class before Python code has set its hints, and crashes if another thread uses it in between.
+# With this interval, threads take turns only when one waits or calls Java.
+sys.setswitchinterval(1)
 jpype.startJVM(*JVM_OPTIONS, classpath=jars(*SPRING), convertStrings=True, interrupt=False)
 java, javax, activemq = (jpype.JPackage(name) for name in ("java", "javax", "org.apache.activemq"))
 JMSException = javax.jms.JMSException
