@@ -15,6 +15,8 @@ use crate::runtime::{WallClockSource, lock};
 pub(crate) const GONE_AFTER: Duration = Duration::from_secs(2);
 /// How long a wall clock reading from a peer stays valid.
 const CLOCK_VALID: Duration = Duration::from_secs(30);
+/// How long a wall clock reading may have been on its way.
+const TRANSIT_MS_MAX: u64 = 50;
 /// A member counts as unresponsive (see `is_away`) once it has not answered the leader for this long.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
@@ -70,7 +72,8 @@ impl Peers {
     /// Returns (wall clock readings, number of voters). The readings are this node's own and the other voters' recent ones,
     /// extrapolated to `now`. The number of voters is 0 if it is not known yet.
     pub(crate) fn wall_clocks(&self, now: Instant) -> (Vec<u64>, usize) {
-        let mut clocks = vec![(self.wall)()];
+        let own = (self.wall)();
+        let mut clocks = vec![own];
         let voters = lock(&self.voters);
         let votes = |node: &NodeId| voters.is_empty() || voters.contains(node);
         let heard = lock(&self.heard);
@@ -78,7 +81,10 @@ impl Peers {
             let age = now.saturating_duration_since(peer.heard_at);
             if *node != self.me && votes(node) && age < CLOCK_VALID && peer.wall_ms > 0 {
                 let age_ms = u64::try_from(age.as_millis()).unwrap_or(0);
-                clocks.push(peer.wall_ms.saturating_add(age_ms));
+                let reading = peer.wall_ms.saturating_add(age_ms);
+                // Each reading arrives late. Otherwise the median would be behind clocks that are all right.
+                let is_as_own = reading <= own && own - reading <= TRANSIT_MS_MAX;
+                clocks.push(if is_as_own { own } else { reading });
             }
         }
         match voters.len() {
@@ -126,7 +132,24 @@ pub(crate) fn is_away(member: &Member, led_for: Duration) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reading_that_is_late_only_by_its_transit_does_not_slow_the_clock() {
+        let peers = Peers::new(NodeId(1), 4, Arc::new(|| 10_000));
+        for (node, wall_ms) in [(2, 9_998), (3, 9_900), (4, 10_002)] {
+            let process = PeerProcess {
+                node: NodeId(node),
+                boot: BootId(1),
+                state_version_max: 1,
+            };
+            peers.heard(process, wall_ms);
+        }
+        let (clocks, _) = peers.wall_clocks(Instant::now());
+        assert_eq!(clocks, [10_000, 10_000, 9_900, 10_002]);
+    }
 
     #[test]
     fn a_new_leader_has_not_heard_of_all_yet() {
