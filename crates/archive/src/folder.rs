@@ -52,7 +52,13 @@ pub(crate) async fn run<T: Send + 'static, F: Future<Output = T> + Send + 'stati
 pub(crate) async fn put(root: &Path, name: &str, pieces: Vec<Bytes>) -> Result<(), ArchiveError> {
     let (owned, path) = (root.to_owned(), root.join(name));
     let written = run(root, |_| async {
-        spawn_blocking(move || write(&owned, &path, &pieces)).await?
+        let write = move || write(&owned, &path, &pieces);
+        // A delete removes an inner folder that it has emptied, perhaps just now.
+        spawn_blocking(move || match write() {
+            Err(error) if error.kind() == ErrorKind::NotFound => write(),
+            written => written,
+        })
+        .await?
     });
     written.await?.map_err(|error| {
         let why = match error.kind() {
