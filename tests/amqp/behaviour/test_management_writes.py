@@ -218,6 +218,8 @@ def test_bad_requests_change_nothing(api, channel):
         ("PUT", "users/mallory", {}, 405),
     )
     assert api("GET", "queues/*?columns=name,messages")[1] == [{"name": "q", "messages": 1}]
+    status, answer = api("PUT", "parameters/federation-upstream/*/eu", {"value": {}})
+    assert (status, "no federation" in answer["reason"]) == (405, True)
 
 
 def test_a_virtual_host_goes_with_all_that_it_holds(api, vhost, channel, client):

@@ -236,6 +236,11 @@ fn unknown_path(path: &[&str]) -> Answer {
 }
 
 fn unknown_write(path: &[&str]) -> Answer {
+    if let ["parameters", ..] = path {
+        return answer::not_allowed(
+            "Ticketrail has no federation or shovels; run a shovel in a RabbitMQ, with this broker as its source or destination",
+        );
+    }
     let hint = slash_hint(path);
     answer::not_allowed(&format!(
         "{hint}this API changes only virtual hosts, queues, exchanges, bindings and policies; make other changes with the `ticketrail` command"
