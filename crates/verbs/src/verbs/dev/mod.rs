@@ -218,7 +218,11 @@ impl Cluster {
     async fn ask_all(&self) -> Option<GetClusterResponse> {
         let mut seen: Option<GetClusterResponse> = None;
         for (id, _) in self.running.range(self.plan.ids_beside(1)) {
-            let answer = self.probe.of_node(&self.plan, *id).await.ok()?;
+            let answer = self
+                .probe
+                .of_node(&self.plan, *id, status_probe::TIMEOUT)
+                .await
+                .ok()?;
             let agrees = seen
                 .as_ref()
                 .is_none_or(|one| one.leader_node_id == answer.leader_node_id);

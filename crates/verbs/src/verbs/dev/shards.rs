@@ -73,7 +73,10 @@ impl Cluster {
             .running
             .keys()
             .map(async |&id| match self.plan.shard_of(id) {
-                Some(_) => Some((id, self.probe.of_node(&self.plan, id).await.ok()?)),
+                Some(_) => {
+                    let seen = self.probe.of_node(&self.plan, id, LIST_TIMEOUT);
+                    Some((id, seen.await.ok()?))
+                }
                 None => Some((id, of_main.clone())),
             });
         let views = BTreeMap::from_iter(join_all(asked).await.into_iter().flatten());

@@ -11,7 +11,7 @@ use ticketrail_client::{Client, ClientOptions, Error, Reason};
 use super::plan::Plan;
 
 /// How long one question to the cluster may take.
-const TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Asks the nodes of `dev` for the cluster's status.
 pub(super) struct StatusProbe {
@@ -29,14 +29,19 @@ impl StatusProbe {
     }
 
     /// The cluster's status according to this node.
-    pub(super) async fn of_node(&self, plan: &Plan, id: u64) -> Result<GetClusterResponse, Error> {
+    pub(super) async fn of_node(
+        &self,
+        plan: &Plan,
+        id: u64,
+        timeout: Duration,
+    ) -> Result<GetClusterResponse, Error> {
         if !self.is_shut_out.load(Ordering::Relaxed) {
-            let options = plan.admin_options().timeout(TIMEOUT);
+            let options = plan.admin_options().timeout(timeout);
             if let Some(answer) = self.ask(&options.connect_lazy(plan.endpoint(id))?).await {
                 return answer;
             }
         }
-        as_owner(plan, id, TIMEOUT)?.cluster().await
+        as_owner(plan, id, timeout)?.cluster().await
     }
 
     /// The cluster's status according to any node. `running` names a running node.
@@ -50,7 +55,7 @@ impl StatusProbe {
         {
             return answer;
         }
-        self.of_node(plan, running).await
+        self.of_node(plan, running, TIMEOUT).await
     }
 
     /// Requests the cluster's status. Returns `None` if the login is refused.
