@@ -154,7 +154,7 @@ pub use publishing::publisher::{Pause, Publisher, PublisherEvent};
 pub use publishing::transact::{Transacted, Transaction};
 pub use runtime::host::{Buffered, Host, Step};
 pub use runtime::when_woken::WhenWoken;
-pub use runtime::{Enclose, Entropy, WallClockSource};
+pub use runtime::{Enclose, Entropy, WallClockSource, half_way};
 pub use schedules::ChangedSchedule;
 pub use shards::not_attached;
 pub use start::{BrokerConfig, StartError};

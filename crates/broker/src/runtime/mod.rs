@@ -21,7 +21,7 @@ pub type Entropy = Arc<dyn Fn() -> u128 + Send + Sync>;
 pub type Enclose = Arc<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// The instant halfway to `deadline`. A step that ends by then leaves time for the rest of its call.
-pub(crate) fn half_way(deadline: Instant) -> Instant {
+pub fn half_way(deadline: Instant) -> Instant {
     let now = Instant::now();
     now + deadline.saturating_duration_since(now) / 2
 }

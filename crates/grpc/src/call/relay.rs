@@ -10,7 +10,7 @@ use futures::{FutureExt as _, StreamExt as _, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, BodyStream, Full, StreamBody};
 use prost::Message;
-use ticketrail_broker::{CallKind, Subject};
+use ticketrail_broker::{CallKind, Subject, half_way};
 use ticketrail_core::shard::ShardId;
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::listen::Connection;
@@ -129,8 +129,7 @@ async fn relay(
     parts.extensions.clear();
     let request = Request::from_parts(parts, body.map_err(Into::into).boxed_unsync());
     // The client must learn before its deadline that nothing was sent, or the outcome is unknown to it.
-    let send_by = cut_off - cut_off.saturating_duration_since(Instant::now()) / 2;
-    let answer = gateway.relay_request(&connection, shard, request, Some(send_by));
+    let answer = gateway.relay_request(&connection, shard, request, Some(half_way(cut_off)));
     let mut answer = match timeout_at(cut_off, answer).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(problem)) => return refused(problem),
