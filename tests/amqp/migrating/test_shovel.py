@@ -5,10 +5,13 @@ import pytest
 from page import PASSWORD, QUEUES, VHOST, Page, drain, fill, rabbitmq_with_a_user
 from support import PATIENCE_S, Site, wait_for
 from support.movers import first_copies
+from support.relay import Relay, shut_down
 
 pytestmark = [pytest.mark.slow, pytest.mark.differs, pytest.mark.timeout(900)]
 
 COUNT = 30_000
+# The shovel stalls there, after about 5,000 messages. It could otherwise finish before its commands have returned.
+BYTES_BEFORE_THE_KILL = 2_000_000
 PROPERTIES = pika.BasicProperties(
     content_type="application/octet-stream",
     content_encoding="identity",
@@ -54,12 +57,17 @@ def test_every_message_moves_here_and_back_although_rabbitmq_is_killed(tmp_path)
             with sides[source]() as connection:
                 fill(connection, "jobs", ((body, PROPERTIES) for body in BODIES))
             before = count_here()
-            page.run(f'shovel "${source}" "${target}" jobs jobs.DQ jobs.XQ')
-            wait_for(lambda before=before: abs(count_here() - before) > 1_000)
-            rabbitmq.kill()
-            assert 0 < count_here() < COUNT, "the shovel had finished before the kill"
-            rabbitmq.launch()
-            wait_for(is_empty[source], within=4 * PATIENCE_S)
+            with Relay(site.node.port, sent_max=BYTES_BEFORE_THE_KILL, read_max=BYTES_BEFORE_THE_KILL) as relay:
+                through_relay = {"node1:5672": f"{site.node.host}:{relay.port}"}
+                page.run(f'shovel "${source}" "${target}" jobs jobs.DQ jobs.XQ', **through_relay)
+                wait_for(lambda before=before: abs(count_here() - before) > 1_000)
+                rabbitmq.kill()
+                assert 0 < count_here() < COUNT, f"the shovel from the {source} side had finished before the kill"
+                for link in relay.links:
+                    shut_down(link.node)
+                relay.resume()
+                rabbitmq.launch()
+                wait_for(is_empty[source], within=4 * PATIENCE_S)
 
             with sides[target]() as connection:
                 moved = drain(connection, "jobs")
