@@ -39,7 +39,7 @@ class Run:
         self.seed = seed(tier)
         self.tree = journal.working_tree() if tier == "full" else None
         self.report = Report()
-        self.tests: dict[str, list[Test]] = {}
+        self.tests: dict[tuple[str, str], list[Test]] = {}
 
     def all_stages(self, background: ThreadPoolExecutor, side_by_side: ThreadPoolExecutor) -> None:
         needs_tests = self.tier == "gate" or any(suite.tests or suite.again for suite in self.chosen)
@@ -100,7 +100,7 @@ class Run:
                 stage.failed += [f"{SUITES}: {line}" for line in str(mistakes).splitlines()]
                 raise Stop from None
             if any(suite.name == "lints" for suite in self.chosen):
-                of_gate = (self.tests[suite.name] for suite in suites if suite.tier == "gate")
+                of_gate = (self.tests[suite.tier, suite.name] for suite in suites if suite.tier == "gate")
                 stage.failed += guarantees.check(of_readme.union(*of_gate))
 
     def suite(self, suite: Suite) -> None:
@@ -109,7 +109,7 @@ class Run:
             if missing := lacks(suite):
                 (stage.failed if self.named else stage.ignored).append(f"{suite.name}: this machine lacks {missing[0]}")
                 return
-            run_suite(stage, suite, self.tests.get(suite.name, []))
+            run_suite(stage, suite, self.tests.get((suite.tier, suite.name), []))
         if self.tree is None:
             return
         if "TICKETRAIL_BIN" in os.environ:

@@ -48,8 +48,8 @@ def load(path: Path) -> list[Suite]:
     return suites
 
 
-def assign(suites: list[Suite], tests: Iterable[Test], in_cargo_test: set[Test]) -> dict[str, list[Test]]:
-    """The tests of each suite, by its name.
+def assign(suites: list[Suite], tests: Iterable[Test], in_cargo_test: set[Test]) -> dict[tuple[str, str], list[Test]]:
+    """The tests of each suite, by its tier and name.
 
     A test that `cargo test` leaves out belongs to the suite with the longest prefix of its name.
 
@@ -58,18 +58,18 @@ def assign(suites: list[Suite], tests: Iterable[Test], in_cargo_test: set[Test])
     """
     owners = {prefix: suite for suite in suites for prefix in suite.tests}
     unused = {prefix for suite in suites for prefix in suite.tests + suite.again}
-    assigned: dict[str, list[Test]] = {suite.name: [] for suite in suites}
+    assigned: dict[tuple[str, str], list[Test]] = {(suite.tier, suite.name): [] for suite in suites}
     mistakes = []
     for test in sorted(tests):
         for suite in suites:
             if repeated := {prefix for prefix in suite.again if str(test).startswith(prefix)}:
-                assigned[suite.name].append(test)
+                assigned[suite.tier, suite.name].append(test)
                 unused -= repeated
         if test in in_cargo_test:
             continue
         if prefixes := [prefix for prefix in owners if str(test).startswith(prefix)]:
             longest = max(prefixes, key=len)
-            assigned[owners[longest].name].append(test)
+            assigned[owners[longest].tier, owners[longest].name].append(test)
             unused.discard(longest)
         else:
             mistakes.append(f"nothing runs `{test}`: add it to a suite")

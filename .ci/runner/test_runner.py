@@ -81,7 +81,12 @@ class Assigning(unittest.TestCase):
             Suite("full", "long", "", tests=["processes console::"], again=["sim "]),
         ]
         assigned = assign(suites, [self.KILL, self.STORY, self.SEEDS], in_cargo_test={self.SEEDS})
-        self.assertEqual(assigned, {"rest": [self.KILL], "long": [self.STORY, self.SEEDS]})
+        self.assertEqual(assigned, {("gate", "rest"): [self.KILL], ("full", "long"): [self.STORY, self.SEEDS]})
+
+    def test_suites_of_one_name_in_both_tiers_keep_their_own_tests(self):
+        suites = [Suite("gate", "same", "", tests=["processes "]), Suite("full", "same", "", tests=["sim "])]
+        assigned = assign(suites, [self.KILL, self.SEEDS], in_cargo_test=set())
+        self.assertEqual(list(assigned.values()), [[self.KILL], [self.SEEDS]])
 
     def test_a_test_that_nothing_runs_is_an_error(self):
         with self.assertRaisesRegex(ValueError, "nothing runs `sim seeds`"):
