@@ -4,9 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_broker::{
-    ARCHIVE_KEY, Action, Answer, GroupAction, Operation, Problem, Terms, Turn, Wanted,
-};
+use ticketrail_broker::{Action, Answer, GroupAction, Operation, Problem, Terms, Turn, Wanted};
 use ticketrail_core::Located;
 use ticketrail_core::command::ConsumerAction;
 use ticketrail_proto::error::Reason;
@@ -101,8 +99,8 @@ async fn perform(
     }
     let mut all = Found::new();
     for (operation, mut answer) in operations.iter().zip(answers?) {
-        if matches!(&answer, Err(problem) if problem.metadata(ARCHIVE_KEY).is_some()) {
-            history.reached("refused reads");
+        // With an archive, the messages are read first. A failing bucket or a slow disk then refuses the operation.
+        if matches!(&answer, Err(problem) if problem.reason() == Reason::Overloaded) {
             history.must(history.redis(|it| it.lists.pop_answered(asked, &[])));
             continue;
         }
