@@ -1,9 +1,10 @@
 //! The checkpoint store backed by sled. No other module uses sled.
 //!
-//! It uses one tree, one writer, and one atomic flush per write. It uses neither merge operators nor the background flusher,
-//! which aborts the process on an error, nor batches, which leave each emptied leaf in memory and on disk for ever. Panics inside sled become errors.
+//! It uses one tree, one writer, and one atomic flush per write. It uses neither merge operators, nor flushes in the background,
+//! which abort the process on an error, nor batches, which leave each emptied leaf in memory and on disk for ever. Panics inside sled become errors.
 
 use std::io;
+use std::mem::ManuallyDrop;
 use std::path::Path;
 use std::sync::mpsc;
 use std::thread;
@@ -21,6 +22,8 @@ const LEAF_FANOUT: usize = 256;
 /// The size of sled's cache (its default is 512 MiB). Regardless of this size, every written leaf stays in memory, at 200 bytes per row.
 /// Reopening the database would free that memory, but each open runs `sync` for the whole machine.
 const CACHE_BYTES: usize = 32 << 20;
+/// Never. With `None`, each dropped iterator flushes, also inside `open`. If that fails, sled hides the error and the next flush hangs.
+const FLUSH_EVERY_MS: Option<usize> = Some(usize::MAX);
 const META_KEY: &[u8] = b"m";
 /// Rows live under this prefix, so that no key of the caller can be the meta's.
 const ROW_PREFIX: u8 = b'r';
@@ -50,7 +53,7 @@ impl SledCheckpoint {
             .cache_capacity_bytes(CACHE_BYTES)
             // Much of a checkpoint is digests, which do not compress. The default of 3 takes long to find that out.
             .zstd_compression_level(1)
-            .flush_every_ms(None);
+            .flush_every_ms(FLUSH_EVERY_MS);
         let db = open_when_free(&config)?;
         let checkpoint = Self {
             db: Some(db),
@@ -88,7 +91,6 @@ impl SledCheckpoint {
     }
 
     fn remove_some_rows(&self) -> Result<bool, CheckpointError> {
-        // The iterator must be dropped before the removals, because dropping its handle to sled flushes too.
         let keys: Vec<_> = guarded("read", || {
             let keys = self.db().scan_prefix([ROW_PREFIX]).keys();
             keys.take(CLEARED_ROWS_MAX).collect()
@@ -123,7 +125,7 @@ impl CheckpointStore for SledCheckpoint {
 
     fn write(&mut self, changes: &Changes, meta: Bytes) -> Result<(), CheckpointError> {
         self.is_unfinished = true;
-        // The metadata is missing until the end: if a step fails, sled still flushes on close, and that partial write must fail its check.
+        // The metadata is missing until the end: if a step fails, the store is still flushed on close, and that partial write must fail its check.
         let mut tally = rows::tally_of(self.set(META_KEY, None)?.as_deref())?;
         for (key, value) in changes.iter() {
             let stored = value.map(|value| rows::seal(key, value));
@@ -153,21 +155,33 @@ impl CheckpointStore for SledCheckpoint {
 
 impl Drop for SledCheckpoint {
     fn drop(&mut self) {
-        // Dropping sled's last handle flushes, which may panic on a broken disk. Ignore that panic: all completed writes are already flushed.
-        let db = self.db.take();
+        let Some(db) = self.db.take() else { return };
+        let db = ManuallyDrop::new(db);
         let (closing, closed) = mpsc::sync_channel::<()>(0);
-        let close = move || {
-            drop(caught(move || drop(db)));
+        let work = move || {
+            // Ignore an error: all completed writes are already flushed.
+            drop(guarded("close", || close(db)));
             drop(closing);
         };
         // Close on another thread, because a flush hangs after a failed one. The folder then stays locked, which the next open reports.
         let waiting = thread::Builder::new().name("sled-closing".to_owned());
-        drop(waiting.spawn(close));
+        drop(waiting.spawn(work));
         if !self.is_unfinished {
             // No message is ever sent: this returns when sled has closed, or at the timeout.
             let _ = closed.recv_timeout(CLOSE_WAIT_MAX);
         }
     }
+}
+
+/// Dropping sled's last handle flushes, and aborts the process if that fails. So a database that has failed stays open,
+/// and a healthy one is dropped only when nothing is left to write.
+fn close(db: ManuallyDrop<sled::Db<LEAF_FANOUT>>) -> io::Result<()> {
+    // Ask before and after: sled can forget an error once, and a flush does not report a leaf that it could not move.
+    db.check_error()?;
+    while db.flush()?.objects_flushed > 0 {}
+    db.check_error()?;
+    drop(ManuallyDrop::into_inner(db));
+    Ok(())
 }
 
 /// Opens sled, retrying while the folder is locked. A recently dropped handle may still hold the lock, since its thread is not joined.
@@ -207,6 +221,8 @@ fn guarded<T>(
 mod tests {
     use std::os::unix::process::ExitStatusExt;
 
+    use rustix::process::{Resource, getrlimit, setrlimit};
+
     use super::*;
     use crate::checkpoint::{conformance, set_aside};
 
@@ -235,6 +251,14 @@ mod tests {
         found
     }
 
+    fn copy_as_if_killed(from: &Path, to: &Path) {
+        for file in files(from) {
+            let copy = to.join(file.strip_prefix(from).unwrap());
+            std::fs::create_dir_all(copy.parent().unwrap()).unwrap();
+            std::fs::copy(file, copy).unwrap();
+        }
+    }
+
     fn rows() -> Vec<(Vec<u8>, Vec<u8>)> {
         let row = |key| (vec![key], vec![key; 50]);
         (1..200).map(row).collect()
@@ -256,6 +280,10 @@ mod tests {
 
     /// Opens the checkpoint at `path` and reads all its contents.
     fn read_all(path: &Path) -> Result<Content, CheckpointError> {
+        // Each damaged database keeps its files open.
+        let mut files = getrlimit(Resource::Nofile);
+        files.current = files.maximum;
+        let _ = setrlimit(Resource::Nofile, files);
         let checkpoint = SledCheckpoint::open(path)?;
         let mut rows = Vec::new();
         checkpoint.for_each_row(&mut |key, value| rows.push((key.to_vec(), value.to_vec())))?;
@@ -312,6 +340,43 @@ mod tests {
         assert_eq!(read_all(&path).unwrap().1, rows);
     }
 
+    /// Each flush moves leaves from the end of a file into its gaps, and so reads them.
+    #[test]
+    fn a_damaged_leaf_in_a_file_with_gaps_is_an_error_and_no_hang() {
+        const ROWS: u32 = 10_000;
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("checkpoint");
+        let mut checkpoint = SledCheckpoint::open(&path).unwrap();
+        let key = |number: u32| number.to_be_bytes().to_vec();
+        for half in [0..ROWS / 2, ROWS / 2..ROWS] {
+            let rows = half.map(|number| (key(number), Some(vec![1])));
+            checkpoint.write(&rows.collect(), Bytes::new()).unwrap();
+        }
+        let removed = (0..ROWS / 2).map(|number| (key(number), None::<Bytes>));
+        checkpoint.write(&removed.collect(), Bytes::new()).unwrap();
+
+        let mut errors = 0;
+        for tenth in 5..10 {
+            let killed = folder.path().join(format!("killed-{tenth}"));
+            copy_as_if_killed(&path, &killed);
+            let leaves = files(&killed.join("slabs")).into_iter();
+            let largest = leaves.max_by_key(|file| file.metadata().unwrap().len());
+            let largest = largest.unwrap();
+            let mut bytes = std::fs::read(&largest).unwrap();
+            let position = bytes.len() * tenth / 10;
+            bytes[position] ^= 1;
+            std::fs::write(largest, bytes).unwrap();
+
+            let (sender, result) = mpsc::channel();
+            thread::spawn(move || sender.send(read_all(&killed)));
+            match result.recv_timeout(Duration::from_secs(60)).unwrap() {
+                Ok((_, rows)) => assert_eq!(rows.len(), ROWS as usize / 2),
+                Err(_) => errors += 1,
+            }
+        }
+        assert!(errors > 0);
+    }
+
     #[test]
     fn a_part_of_a_write_is_not_there_before_its_flush_and_never_taken_for_a_state() {
         let folder = tempfile::tempdir().unwrap();
@@ -323,11 +388,7 @@ mod tests {
         checkpoint.set(&[ROW_PREFIX, 1], Some(&new)).unwrap();
 
         let killed = folder.path().join("killed");
-        for file in files(&path) {
-            let copy = killed.join(file.strip_prefix(&path).unwrap());
-            std::fs::create_dir_all(copy.parent().unwrap()).unwrap();
-            std::fs::copy(file, copy).unwrap();
-        }
+        copy_as_if_killed(&path, &killed);
         let whole = (Some(Bytes::from_static(b"meta")), rows);
         assert_eq!(read_all(&killed).unwrap(), whole);
         drop(checkpoint);
