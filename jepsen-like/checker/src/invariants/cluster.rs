@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::Findings;
-use crate::history::Action;
+use crate::history::{Action, Operation};
 use crate::index::Index;
 
 pub(super) fn agrees(index: &Index, findings: &mut Findings) {
@@ -57,8 +57,18 @@ pub(super) fn stays_up(index: &Index, findings: &mut Findings) {
 }
 
 pub(super) fn raises_no_error(index: &Index, findings: &mut Findings) {
+    // A node must refuse to deliver a message whose bytes the tester has damaged.
+    let reports_flipped_bit = |call: &Operation| {
+        let flips_its_node = |fault: &Operation| match &fault.action {
+            Action::Fault { nemesis, nodes, .. } => {
+                nemesis == "bit-flip" && nodes.contains(&call.node) && fault.start <= call.end
+            }
+            _ => false,
+        };
+        call.error.contains("DATA_LOSS") && index.operations.iter().any(flips_its_node)
+    };
     for call in index.operations {
-        if matches!(call.action, Action::Unexpected) {
+        if matches!(call.action, Action::Unexpected) && !reports_flipped_bit(call) {
             findings.add(format!("a client got an error: {}", call.error), [call]);
         }
     }

@@ -70,7 +70,7 @@ pub const INVARIANTS: &[Invariant] = &[
     invariant("former-owner", owners::is_found, "Every node finds a queue, also if another shard had its namespace before."),
     invariant("split-brain", cluster::agrees, "A term of a shard has one leader, and all its nodes compute the same outcomes."),
     invariant("crash", cluster::stays_up, "A member with an intact disk does not exit."),
-    invariant("client-error", cluster::raises_no_error, "A client gets only the errors after which its program would try again."),
+    invariant("client-error", cluster::raises_no_error, "A client gets only the errors after which its program would try again, unless its node has a damaged disk."),
     invariant("no-recovery", cluster::recovers, "After the faults end, every member serves and every queue can be drained."),
 ];
 

@@ -338,7 +338,13 @@ const SPLIT_BRAIN: &[&str] = &[
 
 const CRASH: &[&str] = &["exit expected={false|true}"];
 
-const CLIENT_ERROR: &[&str] = &["{unexpected|receive} fail"];
+const CLIENT_ERROR: &[&str] = &[
+    "{unexpected|receive} fail",
+    "fault nemesis={kill|bit-flip}; unexpected fail error=DATA_LOSS",
+    "fault nemesis=bit-flip; unexpected fail error={INTERNAL|DATA_LOSS}",
+    "fault nemesis=bit-flip; unexpected fail error=DATA_LOSS node={2|1}",
+    "unexpected fail error=DATA_LOSS; fault nemesis=bit-flip {|early}",
+];
 
 const NO_RECOVERY: &[&str] = &["fault; recover {fail|}", "drained {fail|}"];
 
