@@ -64,6 +64,11 @@ pub(super) async fn answer(
     let (resource, path) = match parts[..] {
         ["api", resource, ..] if RESOURCES.contains(&resource) => (resource, &parts[1..]),
         _ if is_read => return unknown_path(&[]),
+        ["api", "parameters", ..] => {
+            return answer::not_allowed(
+                "Ticketrail has no federation or shovels; run a shovel in a RabbitMQ, with this broker as its source or destination",
+            );
+        }
         _ => return unknown_write(&[]),
     };
     let kind = match (&head.method, path) {
@@ -236,11 +241,6 @@ fn unknown_path(path: &[&str]) -> Answer {
 }
 
 fn unknown_write(path: &[&str]) -> Answer {
-    if let ["parameters", ..] = path {
-        return answer::not_allowed(
-            "Ticketrail has no federation or shovels; run a shovel in a RabbitMQ, with this broker as its source or destination",
-        );
-    }
     let hint = slash_hint(path);
     answer::not_allowed(&format!(
         "{hint}this API changes only virtual hosts, queues, exchanges, bindings and policies; make other changes with the `ticketrail` command"
