@@ -1,6 +1,7 @@
 """paho. The queue is that of a persistent session, which subscribes to a topic with its client id as the name."""
 
 import contextlib
+import http.client
 import queue
 
 import grpc
@@ -95,8 +96,8 @@ class Mqtt(Client):
             return QueueAdminServiceStub(observer.channel).GetQueueStats(request, **observer.options).stats
 
     def _metric(self, series):
-        """The manual's machines offer no metrics."""
-        with contextlib.suppress(OSError):
+        """The manual's machines offer no metrics, and a kill can cut the page off."""
+        with contextlib.suppress(OSError, http.client.IncompleteRead):
             return self.node.metric(series) if isinstance(self.node, Node) else 0
         return 0
 
