@@ -14,6 +14,8 @@ pub(crate) const REFUSED_FRAME_BYTES_MAX: usize = 1_000_000_000;
 pub(crate) const OUTLINE_BYTES_MAX: usize = 256 << 10;
 /// How long a connection may go without a request, as on Kafka. Clients close theirs after 9 minutes, or connect again.
 pub(crate) const IDLE_MAX: Duration = Duration::from_secs(600);
+/// How long a request must have waited unread to count as held up. No client gives a request up sooner.
+pub(crate) const HELD_UP_AFTER: Duration = Duration::from_millis(100);
 /// How long a connection may go without a request before it has passed the gate.
 pub(crate) const IDLE_BEFORE_LOGIN_MAX: Duration = Duration::from_secs(60);
 

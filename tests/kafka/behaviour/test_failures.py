@@ -3,6 +3,7 @@
 import contextlib
 import shutil
 import signal
+import time
 
 import pytest
 import rdkafka
@@ -203,13 +204,18 @@ def test_a_node_that_was_held_back_denies_nothing_that_is_confirmed(cluster, con
 def test_a_commit_without_a_member_that_was_held_up_moves_nothing_back(
     cluster, connect, node, raw, topic, group, offset
 ):
-    held, other = connect(node), connect(cluster.leader())
+    # Of so many, the thawed node reads some only after it has applied the later commit.
+    held, other = [connect(node) for _ in range(300)], connect(cluster.leader())
     with frozen(node):
         partitions = [{"committed_offset": offset}]
-        held.send("OffsetCommit", group_id=group, topics=[{"name": topic, "partitions": partitions}])
+        for client in held:
+            client.send("OffsetCommit", group_id=group, topics=[{"name": topic, "partitions": partitions}])
+        # The length of the wait is what makes a commit held up.
+        time.sleep(0.2)
         ok(other.commit(group, topic, 9))
-    with contextlib.suppress(ConnectionError):
-        assert held.receive().topics[0].partitions[0].error_code == Error.NOT_COORDINATOR
+    for client in held:
+        with contextlib.suppress(ConnectionError):
+            assert client.receive().topics[0].partitions[0].error_code == Error.NOT_COORDINATOR
     wait_for(node.serves)
     assert raw.position(group, topic) == 9
     # A tool may go back, however old its connection is.

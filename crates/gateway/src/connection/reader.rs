@@ -86,6 +86,11 @@ impl Reader {
         self.socket.lock().is_closed_by_client()
     }
 
+    /// How long ago the client's last bytes reached this machine; zero if that is unknown. It costs a system call.
+    pub fn last_bytes_age(&self) -> Duration {
+        self.socket.lock().last_bytes_age()
+    }
+
     /// Reads once, when `bytes` has no whole request. `taken` is what the protocol has already taken from there of unfinished ones.
     pub fn poll_read(
         &mut self,

@@ -26,6 +26,7 @@ use tokio_util::either::Either;
 use super::files::ListenerKind;
 use super::guarded::Guarded;
 use super::proxy::StrayHeader;
+use super::tcp_watch::silence_of;
 use super::tunnel::{Relaying, framed};
 use super::{Connection, Incoming, ListenerConfig};
 use crate::access::Login;
@@ -454,6 +455,14 @@ impl Accepted {
         };
         let ready = stream.get_ref().socket().ready(Interest::READABLE);
         matches!(ready.now_or_never(), Some(Ok(ready)) if ready.is_read_closed())
+    }
+
+    /// How long ago the client's last bytes reached this machine; zero if that is unknown.
+    pub(crate) fn last_bytes_age(&self) -> Duration {
+        let Either::Left(stream) = &self.stream else {
+            return Duration::ZERO;
+        };
+        silence_of(stream.get_ref().socket()).map_or(Duration::ZERO, |it| it.since_data)
     }
 
     fn refuse_stray_header(&mut self, read: &[u8]) -> io::Result<()> {

@@ -73,8 +73,21 @@ pub(super) fn queued_bytes(stream: &TcpStream) -> usize {
 }
 
 /// How long the remote machine has been silent, if more than one attempt went unanswered.
-#[cfg(target_os = "linux")]
 fn unanswered_for(stream: &TcpStream) -> Option<Duration> {
+    let silence = silence_of(stream)?;
+    (silence.unanswered > 1).then_some(silence.since_ack)
+}
+
+/// What the kernel last heard from the remote machine, to about 10 ms.
+pub(super) struct Silence {
+    pub(super) since_data: Duration,
+    since_ack: Duration,
+    /// The attempts to reach it since then.
+    unanswered: u8,
+}
+
+#[cfg(target_os = "linux")]
+pub(super) fn silence_of(stream: &TcpStream) -> Option<Silence> {
     // SAFETY: `tcp_info` is plain numbers, for which zeroes are valid.
     let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
     let mut length = libc::socklen_t::try_from(size_of::<libc::tcp_info>()).ok()?;
@@ -89,13 +102,16 @@ fn unanswered_for(stream: &TcpStream) -> Option<Duration> {
             &raw mut length,
         )
     };
-    let in_vain = info.tcpi_retransmits.max(info.tcpi_probes);
-    (failed == 0 && in_vain > 1).then(|| Duration::from_millis(info.tcpi_last_ack_recv.into()))
+    (failed == 0).then(|| Silence {
+        since_data: Duration::from_millis(info.tcpi_last_data_recv.into()),
+        since_ack: Duration::from_millis(info.tcpi_last_ack_recv.into()),
+        unanswered: info.tcpi_retransmits.max(info.tcpi_probes),
+    })
 }
 
 /// On other systems, the kernel's own retry limit ends a connection to a dead machine.
 #[cfg(not(target_os = "linux"))]
-fn unanswered_for(_: &TcpStream) -> Option<Duration> {
+pub(super) fn silence_of(_: &TcpStream) -> Option<Silence> {
     None
 }
 

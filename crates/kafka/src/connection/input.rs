@@ -12,7 +12,8 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::call::{NOTICES, Session};
 use crate::limits::{
-    FRAME_BYTES_MAX, FREE_FRAME_BYTES_MAX, IDLE_BEFORE_LOGIN_MAX, IDLE_MAX, REFUSED_FRAME_BYTES_MAX,
+    FRAME_BYTES_MAX, FREE_FRAME_BYTES_MAX, HELD_UP_AFTER, IDLE_BEFORE_LOGIN_MAX, IDLE_MAX,
+    REFUSED_FRAME_BYTES_MAX,
 };
 use crate::wire::{ProduceRequest, Request};
 
@@ -37,8 +38,10 @@ pub(super) enum NoFrame {
 pub(super) struct Input {
     pub(super) reader: Reader,
     gateway: Arc<Gateway>,
-    /// How far the log was applied when the buffer was last empty and got bytes.
+    /// How far the log was applied, at most, when the buffered requests arrived.
     pub(super) received_at: u64,
+    /// When the buffer was last empty and got bytes.
+    refilled: Instant,
     pub(super) frame_bytes_max: usize,
     pub(super) is_admitted: bool,
 }
@@ -50,6 +53,7 @@ impl Input {
             reader,
             gateway: Arc::clone(&session.gateway),
             received_at: session.connected_at,
+            refilled: Instant::now(),
             frame_bytes_max: request_bytes_max(limits.batch_bytes_max, limits.body_bytes_max)
                 .max(FRAME_BYTES_MAX),
             is_admitted: false,
@@ -148,8 +152,17 @@ impl Input {
             false => self.reader.poll_ahead(cx),
         });
         if read.await.map_err(|_| NoFrame::Ended)? == self.reader.bytes.len() {
-            self.received_at = self.gateway.applied_index();
+            self.note_arrival();
         }
         Ok(())
+    }
+
+    /// A node that thaws may apply entries before it reads a request that is older. Such a request keeps the index of the one before it.
+    fn note_arrival(&mut self) {
+        let index = self.gateway.applied_index();
+        let before = std::mem::replace(&mut self.refilled, Instant::now());
+        if self.refilled - before < HELD_UP_AFTER || self.reader.last_bytes_age() < HELD_UP_AFTER {
+            self.received_at = index;
+        }
     }
 }
