@@ -113,6 +113,9 @@ def test_memory_files_and_disk_use_level_off(new_cluster):
         loads = [("batches of gRPC", BULK_EVERY_S, move_bulk, operator)]
         for protocol, node in zip(PROTOCOLS, itertools.cycle(cluster.nodes)):
             resident = opened.enter_context(protocol(Access(node), protocol.create(Access(node))))
+            if protocol.creates_streams:
+                # With Kafka's default of a week, the topic would grow for the whole run.
+                cluster.cli("queue", "update", resident.queue, "--keep-age=5m")
             loads.append((f"jobs of {protocol.name}", JOB_EVERY_S, work, resident))
             visits = visit, protocol, itertools.cycle(cluster.nodes), operator
             loads.append((f"visits of {protocol.name}", VISIT_EVERY_S, *visits))
