@@ -23,7 +23,8 @@ const BLANK: u8 = 0;
 const MEMBERSHIP: u8 = 1;
 
 /// A received entry up to this size is copied. As a slice it would hold the connection's whole buffer, which the caches do not count.
-const COPIED_BYTES_MAX: usize = 16 << 10;
+/// A larger one takes the buffer along, so that the connection does not keep it.
+const COPIED_BYTES_MAX: usize = 1 << 20;
 
 /// Version of [`store::CheckpointMeta`] that is written.
 const META_VERSION: u32 = 1;
@@ -310,14 +311,16 @@ mod tests {
     }
 
     #[test]
-    fn a_small_entry_does_not_hold_the_buffer_of_its_connection() {
+    fn an_ordinary_entry_does_not_hold_the_buffer_of_its_connection() {
         let buffer = Bytes::from(vec![10; 1 << 20]);
-        let small = entry_from_peer(peer::Entry {
-            payload: Some(peer::entry::Payload::Normal(buffer.slice(..100))),
-            ..entry_to_peer(entries().remove(0))
-        });
-        assert!(buffer.is_unique());
-        assert_eq!(record_of(small.unwrap()).payload, buffer[..100]);
+        for bytes in [100, 200 << 10] {
+            let entry = entry_from_peer(peer::Entry {
+                payload: Some(peer::entry::Payload::Normal(buffer.slice(..bytes))),
+                ..entry_to_peer(entries().remove(0))
+            });
+            assert!(buffer.is_unique(), "{bytes} bytes");
+            assert_eq!(record_of(entry.unwrap()).payload, buffer[..bytes]);
+        }
     }
 
     #[test]
