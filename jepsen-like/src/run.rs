@@ -28,6 +28,8 @@ use crate::workloads::Load;
 
 /// How long a recovery may take. It includes joining nodes, and the 30 s for which rebooted nodes wait for a lost one.
 const RECOVERY_TIMEOUT: Micros = 90 * SECOND;
+/// The last workloads are set up under the load of all others, and before an upgrade on unoptimised nodes.
+const SET_UP_TIMEOUT: Duration = Duration::from_secs(600);
 /// How much longer than planned a run may take to publish its jobs and its inputs.
 const EXTRA_TIME: Micros = 20 * 60 * SECOND;
 
@@ -110,11 +112,7 @@ impl Run<'_> {
         };
         self.context.record_step(0, 0, plan, None);
         self.observe().await?;
-        let load = timeout(
-            Duration::from_micros(RECOVERY_TIMEOUT),
-            Load::start(&self.context, self.plan),
-        )
-        .await;
+        let load = timeout(SET_UP_TIMEOUT, Load::start(&self.context, self.plan)).await;
         let mut load = load.context("the workloads cannot create their queues")?;
         if self.recover().await? && self.all_rounds().await? {
             // The load on a healthy cluster is the baseline of the report, and gives a short run enough to check.
