@@ -15,6 +15,7 @@
 //! A crash at any point leaves the old files, the new ones, or both with the same bytes. Apart from merges of small files, only files that are
 //! at most half live are compacted, so a message that stays for ever is moved O(log) times.
 
+mod backoff;
 mod choose;
 mod estimates;
 mod job;
@@ -28,6 +29,7 @@ use ticketrail_core::{LiveRun, PageRef, QueueId, SurveyCursor, Surveyor};
 use ticketrail_storage::{Holder, Log};
 use tokio::sync::OwnedMutexGuard;
 
+use self::backoff::Backoff;
 use self::choose::{Files, choose};
 use self::estimates::Estimates;
 pub(crate) use self::job::normalise;
@@ -67,8 +69,7 @@ pub(crate) struct Compactor {
     phase: Phase,
     /// How many snapshots were installed before this phase began. The phase is only valid for the state of that time.
     installs: u64,
-    /// No new job starts until the dead bytes exceed this value, since another scan would find no more than the last one did.
-    unproductive_upto: u64,
+    backoff: Backoff,
     /// Files that could not be compacted. They are skipped until there is nothing else to compact.
     stuck: BTreeSet<Holder>,
     estimates: Estimates,
@@ -110,7 +111,7 @@ impl Compactor {
             look_every,
             phase: Phase::Idle,
             installs: 0,
-            unproductive_upto: 0,
+            backoff: Backoff::default(),
             stuck: BTreeSet::new(),
             estimates: Estimates::default(),
             counts,
@@ -165,12 +166,8 @@ impl Compactor {
             return false;
         }
         self.looked_at = now;
-        let dead = self.dead_bytes();
-        dead > self.dead_bytes_max && dead > self.unproductive_upto
-    }
-
-    fn dead_bytes(&self) -> u64 {
-        DiskUse::of(&self.log, &self.shared, self.dead_bytes_max).dead_bytes
+        let dead = DiskUse::of(&self.log, &self.shared, self.dead_bytes_max).dead_bytes;
+        self.backoff.is_due(now, dead, self.dead_bytes_max)
     }
 
     fn weigh(&mut self, mut at: SurveyCursor, mut files: Files) {
@@ -209,12 +206,10 @@ impl Compactor {
     fn choose(&mut self, files: &Files) {
         let chosen = choose(files, &self.estimates, &self.stuck, self.dead_bytes_max);
         if chosen.is_empty() {
-            // Another survey is only worthwhile after more bodies have died.
-            self.unproductive_upto = self.dead_bytes() + self.dead_bytes_max / 4;
+            self.backoff.pause((self.shared.now)());
             self.stuck.clear();
             return;
         }
-        self.unproductive_upto = 0;
         self.estimates
             .job_begins(&self.log, files.live_bytes_of(&chosen));
         self.shared.lock().state.begin_survey(Surveyor::Compaction);
@@ -242,7 +237,7 @@ impl Compactor {
                 self.count(&self.counts.failures, 1);
                 self.stuck.extend(error.holder);
                 // The retry is put off, since causes such as a full disk do not go away at once.
-                self.unproductive_upto = self.dead_bytes() + self.dead_bytes_max / 4;
+                self.backoff.pause((self.shared.now)());
             }
         }
         Ok(())

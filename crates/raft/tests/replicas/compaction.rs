@@ -364,6 +364,26 @@ async fn messages_that_stay_do_not_keep_the_files_of_those_that_went() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backlog_that_was_not_worth_compacting_does_not_delay_later_jobs() {
+    let mut scene = Scene::start(29).await;
+    // More than half of each file stays live, so many times the budget is dead, and no file is chosen.
+    for _ in 0..500 {
+        scene.publish().await;
+        let grant = scene.receive("work").await.remove(0);
+        scene.settle(&grant, 0, BATCH / 3, SettleKind::Ack).await;
+    }
+    let used = scene.replica().disk_use();
+    assert!(used.dead_bytes > 6 * BUDGET, "{used:?}");
+    scene.delete("work").await;
+    scene.send_to_each(&["other"]).await;
+    for _ in 0..120 {
+        scene.round_of_each(&["other"]).await;
+    }
+    scene.compacted().await;
+    assert!(scene.check_bodies(&["other"]) > 20);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_that_are_larger_than_estimated_are_not_rewritten_for_ever() {
     let mut scene = Scene::start(23).await;
     scene.compression = 50;
