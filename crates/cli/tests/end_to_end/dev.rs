@@ -1,15 +1,13 @@
 //! A cluster of real processes: `ticketrail dev` in a temporary folder.
 
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Output, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use ticketrail_tests::cluster::{WORKER_THREADS_VARIABLE, worker_threads};
+use ticketrail_tests::cluster::{WORKER_THREADS_VARIABLE, ports, worker_threads};
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_ticketrail");
 const PATIENCE: Duration = Duration::from_secs(40);
@@ -155,19 +153,9 @@ impl Drop for Dev {
     }
 }
 
-/// A base port with free ports for three nodes, another one for each call.
+/// A base port with free ports for the console, and for the clients, peers and metrics of three nodes.
 pub(crate) fn base_port() -> u16 {
-    static CALLS: AtomicU16 = AtomicU16::new(0);
-    let free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let all_free = |base: u16| (0..3).all(|n| free(base + n) && free(base + 100 + n));
-    let process = u16::try_from(std::process::id() % 100).unwrap() * 200;
-    let start = process + CALLS.fetch_add(1, Ordering::Relaxed) * 1_000;
-    // Ports start at 10,000 and wrap around.
-    let mut bases = (0..21_800)
-        .step_by(7)
-        .map(|n| 10_000 + (start + n) % 21_800);
-    let found = bases.find(|base| all_free(*base));
-    found.expect("three free ports below the ephemeral ones")
+    ports::free_with(&[1, 2, 90, 100, 101, 102, 200, 201, 202])
 }
 
 /// Sends a signal such as `-TERM`, with the shell's own `kill`: small systems have no such program.
