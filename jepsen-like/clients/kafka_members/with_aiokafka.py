@@ -1,16 +1,17 @@
 """The producer and the member of `lines.py`, with aiokafka."""
 
 import asyncio
+import contextlib
 import functools
 import itertools
 import ssl
 import sys
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable
 from typing import Any
 
 import lines
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
-from aiokafka.errors import KafkaError
+from aiokafka.errors import KafkaConnectionError, KafkaError
 from lines import POLL_MS, say
 
 
@@ -27,6 +28,21 @@ class Listener(ConsumerRebalanceListener):
             say("assigned")
 
 
+@contextlib.asynccontextmanager
+async def connected(client: Any) -> AsyncIterator[Any]:
+    """The library tries each node only once at its start, and all of them may be down."""
+    while True:
+        try:
+            await client.start()
+            break
+        except KafkaConnectionError:
+            await asyncio.sleep(0.2)
+    try:
+        yield client
+    finally:
+        await client.stop()
+
+
 def report(record: bytes, sent: asyncio.Future[Any]) -> None:
     if sent.exception():
         say("error", repr(sent.exception()))
@@ -37,7 +53,7 @@ def report(record: bytes, sent: asyncio.Future[Any]) -> None:
 async def produce(topic: str, settings: dict[str, Any]) -> None:
     records = asyncio.StreamReader()
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(records), sys.stdin)
-    async with AIOKafkaProducer(**settings) as producer:
+    async with connected(AIOKafkaProducer(**settings)) as producer:
         async for line in records:
             key, value = line.split()
             sent = await producer.send(topic, value, key, int(key))
@@ -46,7 +62,7 @@ async def produce(topic: str, settings: dict[str, Any]) -> None:
 
 async def consume(topic: str, settings: dict[str, Any]) -> None:
     listener = Listener()
-    async with AIOKafkaConsumer(**settings, enable_auto_commit=False, auto_offset_reset="none") as consumer:
+    async with connected(AIOKafkaConsumer(**settings, enable_auto_commit=False, auto_offset_reset="none")) as consumer:
         consumer.subscribe([topic], listener=listener)
         while True:
             try:
