@@ -1,12 +1,17 @@
 """The producer and the member of `lines.py`, with librdkafka."""
 
+import contextlib
+import os
 import sys
+import threading
+from collections.abc import Iterator
 from typing import Any
 
 import lines
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from lines import POLL_MS, say
 
+STUCK_AFTER_S = 20
 # With these the library gives up asking for its positions, as it does at Kafka. It asks again only after a rebalance.
 COORDINATOR_AWAY = {
     KafkaError._TIMED_OUT,
@@ -24,6 +29,29 @@ def report(event: str, message: Message) -> None:
         say(event, message.partition(), message.offset(), message.key(), message.value())
     elif message.error().code() != KafkaError._MAX_POLL_EXCEEDED:  # A member is held for as long as an outage lasts.
         say("error", message.error())
+
+
+@contextlib.contextmanager
+def exit_if_stuck(call: str, *last_words: str) -> Iterator[None]:
+    """Only the end of the process frees a call that hangs inside the library."""
+
+    def end() -> None:
+        print(f"`{call}` has not returned", file=sys.stderr, flush=True)
+        if last_words:
+            say(*last_words)
+        os._exit(0)
+
+    (watchdog := threading.Timer(STUCK_AFTER_S, end)).start()
+    try:
+        yield
+    finally:
+        watchdog.cancel()
+
+
+def close(consumer: Consumer) -> None:
+    # `close` can wait for ever in the rebalance callback, for an answer from the library's own thread.
+    with exit_if_stuck("close"):
+        consumer.close()
 
 
 def produce(topic: str, settings: dict[str, Any]) -> None:
@@ -63,7 +91,7 @@ def consume(topic: str, settings: dict[str, Any]) -> None:
             else:
                 report("read", message)
             message = consumer.poll(0)
-    consumer.close()
+    close(consumer)
 
 
 if __name__ == "__main__":

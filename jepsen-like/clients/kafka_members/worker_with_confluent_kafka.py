@@ -1,19 +1,14 @@
 """The worker of `lines.py`, with librdkafka."""
 
-import os
 import sys
-import threading
 from typing import Any
 
 import lines
 from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
 from lines import POLL_MS, say
-from with_confluent_kafka import COORDINATOR_AWAY, report
+from with_confluent_kafka import COORDINATOR_AWAY, close, exit_if_stuck, report
 
 INPUTS_MAX = 500
-# librdkafka can hang in `send_offsets_to_transaction`, also past a timeout, if the coordinator's node has left the
-# metadata: its issues 5456 and 5511. Only a restart helps.
-OFFSETS_WAIT_MAX_S = 20
 
 
 class Worker:
@@ -35,7 +30,7 @@ class Worker:
                     self._transact()
         except (KafkaException, EOFError) as error:
             say("fatal", repr(error))
-        self._consumer.close()
+        close(self._consumer)
 
     def _subscribe(self) -> None:
         self._consumer.subscribe([self._topic], on_assign=self._on_assign, on_revoke=self._on_revoke)
@@ -86,22 +81,15 @@ class Worker:
         self._producer.flush()
         after = {message.partition(): message.offset() + 1 for message in self._inputs}
         offsets = [TopicPartition(self._topic, *at) for at in after.items()]
-        (watchdog := threading.Timer(OFFSETS_WAIT_MAX_S, end_as_stuck)).start()
-        try:
+        # It can hang past its timeout if the coordinator's node has left the metadata: librdkafka's issues 5456, 5511.
+        with exit_if_stuck("send_offsets_to_transaction", "fatal", "the offsets could not be sent"):
             self._producer.send_offsets_to_transaction(offsets, self._membership)
-        finally:
-            watchdog.cancel()
 
     def _abort(self, reason: str) -> None:
         self._producer.abort_transaction()
         say("aborted", reason)
         for at in {message.partition(): message.offset() for message in reversed(self._inputs)}.items():
             self._consumer.seek(TopicPartition(self._topic, *at))
-
-
-def end_as_stuck() -> None:
-    say("fatal", "`send_offsets_to_transaction` has not returned")
-    os._exit(0)
 
 
 def answer() -> str:
