@@ -6,6 +6,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import jms
+import jpype
 import pytest
 from jms import AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL, TRANSACTED, receive, refused, take, texts, to_queue
 from support import PATIENCE_S, wait_for
@@ -104,6 +105,29 @@ def test_a_commit_fails_if_another_worker_has_its_message(cluster, program, conn
     assert take(other, 1) == ["job"]
     with refused("TransactionRolledBackException"):
         worker.session.commit()
+    assert program.drain(results) == []
+
+
+@pytest.mark.differs
+@pytest.mark.xfail(
+    strict=True, raises=pytest.fail.Exception, reason="the node commits the restored sends without the lost ack"
+)
+def test_a_commit_fails_if_its_ack_was_lost_with_its_node(cluster, program, connect, failover, relay, queue, name):
+    """The link breaks inside `commit`, between its check for a failover and its request. These are its steps."""
+    program.send(queue, "job")
+    port = cluster.leader().openwire_port
+    worker, results = failover([relay.port, port], TRANSACTED), to_queue(f"{name}.results")
+    receive(consumer := worker.consumer(queue))
+    worker.send(results, "done")
+    consumer.acknowledge()
+    other = connect().consumer(to_queue(f"{name}?consumer.priority=1"))
+    relay.close()
+    assert take(other, 1) == ["job"]
+    info = jpype.JClass("org.apache.activemq.command.TransactionInfo")
+    transaction = worker.session.getTransactionContext().getTransactionId()
+    wait_for(lambda: str(worker.connection.getTransport().getRemoteAddress()).endswith(f":{port}"))
+    with refused("TransactionRolledBackException"):
+        worker.connection.syncSendPacket(info(transaction.getConnectionId(), transaction, info.COMMIT_ONE_PHASE))
     assert program.drain(results) == []
 
 
