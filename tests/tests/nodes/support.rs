@@ -27,6 +27,7 @@ use ticketrail_server::{
     Listeners, RawConfig, RawLimits, RawMetrics, RawStop, RawTls, RawTracing, RawUsers, RunError,
     new_token, run_on,
 };
+use ticketrail_tests::cluster::ports;
 use ticketrail_tls::Connector;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
@@ -158,8 +159,8 @@ impl Cluster {
         let mut listeners = Vec::new();
         for (id, tls) in (1..).zip(each) {
             let bound = Listeners {
-                clients: grpc_on(loopback("0").await),
-                peers: loopback("0").await,
+                clients: grpc_on(loopback().await),
+                peers: loopback().await,
             };
             nodes.push(Node {
                 id,
@@ -416,8 +417,9 @@ impl Cluster {
     }
 }
 
-async fn loopback(port: &str) -> TcpListener {
-    listen(&format!("127.0.0.1:{port}")).await
+/// The system could give a port of its own choice to another socket while the node is stopped.
+async fn loopback() -> TcpListener {
+    listen(&format!("127.0.0.1:{}", ports::free())).await
 }
 
 async fn listen(address: &str) -> TcpListener {
