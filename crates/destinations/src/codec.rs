@@ -208,6 +208,8 @@ pub enum Action {
     Rollback(Bytes),
     /// Does work of the protocol's own. A failure that nobody awaits ends the connection.
     Run(Work),
+    /// Says that the client has had nothing to send for a while.
+    KeepAlive,
     /// Only takes its turn for an answer.
     Nothing,
     /// The same, for a request that the codec has refused.
@@ -241,6 +243,8 @@ pub struct SendMessage {
     pub content: Result<(Destination, Content), Refusal>,
     /// Its transaction.
     pub transaction: Option<Bytes>,
+    /// How the ids of its session's subscriptions begin. Only needed in a transaction that the client may restore.
+    pub session: Bytes,
     /// Whether the client sends it again, with the same id, if the connection ends before the answer.
     pub may_repeat: bool,
 }
@@ -406,6 +410,16 @@ impl Action {
             Self::Commit(_) => "commit",
             Self::Rollback(_) => "rollback",
             _ => "other",
+        }
+    }
+
+    /// Whether a client with `failover:` sends this only after it has restored its consumers and open transactions.
+    pub(crate) fn follows_restore(&self) -> bool {
+        match self {
+            Self::Send(send) => send.transaction.is_none(),
+            Self::Settle(_) | Self::Pull(..) | Self::SetPrefetch(..) => true,
+            Self::Commit(_) | Self::Rollback(_) | Self::KeepAlive => true,
+            _ => false,
         }
     }
 }

@@ -224,6 +224,7 @@ impl Mqtt {
             let send = SendMessage {
                 content,
                 transaction: None,
+                session: Bytes::new(),
                 may_repeat: false,
             };
             self.ask(Action::Send(Box::new(send)), answer);

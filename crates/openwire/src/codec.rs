@@ -182,7 +182,8 @@ impl OpenWire {
             MESSAGE_PULL => commands::message_pull(fields)?,
             MESSAGE_ACK => commands::message_ack(fields)?,
             SHUTDOWN_INFO => Action::Close,
-            SESSION_INFO | KEEP_ALIVE_INFO | FLUSH_COMMAND | CONNECTION_CONTROL => Action::Nothing,
+            KEEP_ALIVE_INFO => Action::KeepAlive,
+            SESSION_INFO | FLUSH_COMMAND | CONNECTION_CONTROL => Action::Nothing,
             // A client with `failover:` sends one in place of each request that it restores otherwise.
             RESPONSE => Action::Nothing,
             BROKER_INFO => return Err(commands::no_network()),

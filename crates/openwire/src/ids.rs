@@ -143,6 +143,14 @@ impl Fields {
     }
 }
 
+/// The fields of a session's id, from those of its producer's: the connection, the producer's number and the session's.
+pub(crate) fn session_of(producer: &[u8]) -> Bytes {
+    let numbers = producer.split_last_chunk::<16>();
+    numbers.map_or_else(Bytes::new, |(connection, numbers)| {
+        [connection, &numbers[8..]].concat().into()
+    })
+}
+
 pub(crate) fn no_xa() -> Refusal {
     Refusal::unsupported("XA transactions", "use a transacted session")
 }

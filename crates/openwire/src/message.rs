@@ -11,7 +11,7 @@ use ticketrail_proto::v1::Header;
 use ticketrail_proto::v1::header_value::Value;
 
 use crate::fields::{Fields, PutFields as _, Result, malformed, utf8};
-use crate::ids::{put_destination, put_message_id, put_producer_id};
+use crate::ids::{put_destination, put_message_id, put_producer_id, session_of};
 use crate::properties;
 use crate::text::{from_java, to_java};
 
@@ -103,13 +103,17 @@ pub(crate) fn read(class: u8, fields: &mut Fields, body_bytes_max: usize) -> Res
         Ok((to, message))
     };
     let content = message().map(|(to, message)| (to, Content::Jms(message)));
+    let (producer, transaction) = (producer.unwrap_or_default(), transaction.unwrap_or(None));
     Ok(Sent {
         send: SendMessage {
             content,
-            transaction: transaction.unwrap_or(None),
+            session: transaction
+                .as_ref()
+                .map_or_else(Bytes::new, |_| session_of(&producer)),
+            transaction,
             may_repeat: false,
         },
-        producer: producer.unwrap_or_default(),
+        producer,
         window_bytes,
     })
 }

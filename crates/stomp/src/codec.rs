@@ -123,6 +123,7 @@ impl Stomp {
                 Action::Send(Box::new(SendMessage {
                     content: content.map(|(to, message)| (to, Content::Jms(message))),
                     transaction,
+                    session: Bytes::new(),
                     may_repeat: false,
                 }))
             }

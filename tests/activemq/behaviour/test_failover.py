@@ -36,6 +36,10 @@ def relay(cluster, node):
         yield relay
 
 
+def wait_for_failover(program, port):
+    wait_for(lambda: str(program.connection.getTransport().getRemoteAddress()).endswith(f":{port}"))
+
+
 def test_a_send_whose_answer_is_lost_is_stored_once(cluster, program, failover, relay, queue):
     producer = failover([relay.port, cluster.leader().openwire_port])
     producer.send(queue, "first")
@@ -83,16 +87,31 @@ def test_a_consumer_whose_answer_is_lost_opens_unnoticed(cluster, program, failo
         worker.consumer(to_queue("all.>"))
 
 
-def test_an_open_transaction_moves_to_the_next_node(cluster, program, failover, relay, queue):
+def test_an_open_transaction_moves_to_the_next_node(cluster, program, failover, relay, queue, name):
     port = cluster.leader().openwire_port
     producer = failover([relay.port, port], TRANSACTED)
+    # The consumer of another session has no part in the transaction.
+    producer.connection.createSession(False, AUTO).createConsumer(to_queue(f"{name}.other"))
     producer.send(queue, "a")
     relay.close()
     producer.send(queue, "b")
     # The client rolls back a commit that it has written to the dead connection.
-    wait_for(lambda: str(producer.connection.getTransport().getRemoteAddress()).endswith(f":{port}"))
+    wait_for_failover(producer, port)
     producer.session.commit()
     assert texts(program.drain(queue)) == ["a", "b"]
+
+
+def test_a_new_transaction_commits_after_an_idle_client_has_moved(cluster, program, failover, relay, queue, name):
+    port = cluster.leader().openwire_port
+    requester = failover([relay.port, port], TRANSACTED)
+    requester.consumer(to_queue(f"{name}.replies?consumer.prefetchSize=0"))
+    relay.close()
+    wait_for_failover(requester, port)
+    # The client sends this after ten idle seconds.
+    requester.connection.asyncSendPacket(jpype.JClass("org.apache.activemq.command.KeepAliveInfo")())
+    requester.send(queue, "a")
+    requester.session.commit()
+    assert texts(program.drain(queue)) == ["a"]
 
 
 def test_a_commit_fails_if_another_worker_has_its_message(cluster, program, connect, failover, relay, queue, name):
@@ -109,23 +128,21 @@ def test_a_commit_fails_if_another_worker_has_its_message(cluster, program, conn
 
 
 @pytest.mark.differs
-@pytest.mark.xfail(
-    strict=True, raises=pytest.fail.Exception, reason="the node commits the restored sends without the lost ack"
-)
-def test_a_commit_fails_if_its_ack_was_lost_with_its_node(cluster, program, connect, failover, relay, queue, name):
+@pytest.mark.parametrize("sent", [["done"], []], ids=["with a result", "without a result"])
+def test_a_commit_fails_if_its_ack_was_lost_with_its_node(cluster, program, connect, failover, relay, queue, name, sent):
     """The link breaks inside `commit`, between its check for a failover and its request. These are its steps."""
     program.send(queue, "job")
     port = cluster.leader().openwire_port
     worker, results = failover([relay.port, port], TRANSACTED), to_queue(f"{name}.results")
     receive(consumer := worker.consumer(queue))
-    worker.send(results, "done")
+    worker.send(results, *sent)
     consumer.acknowledge()
     other = connect().consumer(to_queue(f"{name}?consumer.priority=1"))
     relay.close()
     assert take(other, 1) == ["job"]
     info = jpype.JClass("org.apache.activemq.command.TransactionInfo")
     transaction = worker.session.getTransactionContext().getTransactionId()
-    wait_for(lambda: str(worker.connection.getTransport().getRemoteAddress()).endswith(f":{port}"))
+    wait_for_failover(worker, port)
     with refused("TransactionRolledBackException"):
         worker.connection.syncSendPacket(info(transaction.getConnectionId(), transaction, info.COMMIT_ONE_PHASE))
     assert program.drain(results) == []

@@ -104,6 +104,7 @@ impl ActiveMq {
                 let send = SendMessage {
                     content,
                     transaction: transaction.clone(),
+                    session: Bytes::new(),
                     may_repeat: false,
                 };
                 self.ask(

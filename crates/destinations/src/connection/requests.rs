@@ -29,7 +29,7 @@ impl Connection {
         let is_restorable = matches!(action, Action::Subscribe(_) | Action::Create(_));
         match &action {
             Action::Connect(connect) => self.is_restoring = connect.is_restored,
-            Action::Send(_) | Action::Settle(_) | Action::Pull(..) => self.is_restoring = false,
+            _ if action.follows_restore() => self.is_restoring = false,
             _ => {}
         }
         let result = match (action, self.link.clone()) {
@@ -41,7 +41,7 @@ impl Connection {
             (Action::Settle(settle), Some(link)) => self.settle(&link, &settle),
             (Action::SetCredit(id, credit), Some(_)) => self.subscriptions.set_credit(&id, credit),
             (Action::Refuse(refusal), _) => Err(refusal),
-            (Action::Nothing, _) => Ok(()),
+            (Action::Nothing | Action::KeepAlive, _) => Ok(()),
             (Action::Close, _) => {
                 self.subscriptions.close_all(&Bytes::new(), Seen::All);
                 self.socket.answer(None);
@@ -146,6 +146,9 @@ impl Connection {
             }
             Action::Send(send) => {
                 let id = send.transaction.clone().unwrap_or_default();
+                if !self.subscriptions.has_any_of(&send.session) {
+                    self.transactions.note_send_only(&id);
+                }
                 let added = self
                     .transactions
                     .send(&link, &id, super::sends::check(&link, *send));
@@ -192,7 +195,7 @@ impl Connection {
                 self.socket.announcements = Some(Announcements::new(link));
                 Ok(())
             }
-            Action::Begin(id) => self.transactions.begin(&link, &id),
+            Action::Begin(id) => self.transactions.begin(&link, &id, self.is_restoring),
             Action::Rollback(id) => self.transactions.end(&id).map(drop),
             Action::Commit(id) => {
                 let committed = self
@@ -205,6 +208,7 @@ impl Connection {
             Action::Settle(_)
             | Action::Refuse(_)
             | Action::Nothing
+            | Action::KeepAlive
             | Action::Close
             | Action::Authenticate(_)
             | Action::SetCredit(..) => {
@@ -298,7 +302,7 @@ impl Connection {
             is_awaited,
             is_of_worker: !held.is_empty() || self.subscriptions.holds_any(),
         };
-        let committed = match held.len() == open.verdicts.len() {
+        let committed = match held.len() == open.verdicts.len() && !open.may_have_lost_acks() {
             true => self.beside(open.commit(link, receipts, manner)).await,
             false => Err(lost_delivery()),
         };

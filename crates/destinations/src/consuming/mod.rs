@@ -104,10 +104,18 @@ impl Subscriptions {
         Ok(())
     }
 
+    fn ids_with_prefix(&self, prefix: &Bytes) -> impl Iterator<Item = &Bytes> {
+        let ids = self.keys.range::<Bytes, _>(prefix..).map(|(id, _)| id);
+        ids.take_while(move |id| id.starts_with(prefix))
+    }
+
+    pub(crate) fn has_any_of(&self, session: &Bytes) -> bool {
+        self.ids_with_prefix(session).next().is_some()
+    }
+
     /// Closes those whose ids begin with `prefix`.
     pub(crate) fn close_all(&mut self, prefix: &Bytes, seen: Seen) {
-        let ids = self.keys.range(prefix.clone()..).map(|(id, _)| id.clone());
-        for id in Vec::from_iter(ids.take_while(|id| id.starts_with(prefix))) {
+        for id in Vec::from_iter(self.ids_with_prefix(prefix).cloned()) {
             self.close(&id, seen).expect("it was just listed");
         }
     }

@@ -30,6 +30,8 @@ pub(crate) struct Open {
     copies: usize,
     bytes: usize,
     pub(crate) verdicts: BTreeMap<(Key, Number), Verdict>,
+    /// Whether it may have begun on an earlier connection, and received messages there.
+    may_have_received: bool,
     _memory: Vec<Holding>,
 }
 
@@ -38,7 +40,12 @@ impl Transactions {
         self.0.is_empty()
     }
 
-    pub(crate) fn begin(&mut self, link: &Link, id: &[u8]) -> Result<(), Refusal> {
+    pub(crate) fn begin(
+        &mut self,
+        link: &Link,
+        id: &[u8],
+        is_restored: bool,
+    ) -> Result<(), Refusal> {
         check_id("transaction id", id)?;
         if self.0.contains_key(id) {
             return Err(Refusal::other("this transaction has begun already"));
@@ -49,7 +56,10 @@ impl Transactions {
             );
             return Err(Refusal::new(RefusalKind::Resources, text));
         }
-        let mut open = Open::default();
+        let mut open = Open {
+            may_have_received: is_restored,
+            ..Open::default()
+        };
         let held = open.hold(link, id.len());
         self.0
             .insert(Bytes::copy_from_slice(id), held.map(|()| open));
@@ -79,6 +89,13 @@ impl Transactions {
             open.messages.push(message);
             Ok(())
         })
+    }
+
+    /// The transaction's session has no consumer, so it has received nothing.
+    pub(crate) fn note_send_only(&mut self, id: &Bytes) {
+        if let Some(Ok(open)) = self.0.get_mut(id) {
+            open.may_have_received = false;
+        }
     }
 
     /// A delivery that this connection does not hold fails the transaction. Another consumer may be doing the same work.
@@ -129,6 +146,12 @@ impl Transactions {
 }
 
 impl Open {
+    /// Java's `failover:` restores a transaction's sends, but not its acks. The client rolls back by itself, unless the connection breaks
+    /// between its last check and its request to commit. An ack on this connection shows that the check came after the failover.
+    pub(crate) fn may_have_lost_acks(&self) -> bool {
+        self.may_have_received && self.verdicts.is_empty()
+    }
+
     /// A transaction may stay open for long, so it must not hold the budget that other publishers wait for.
     fn hold(&mut self, link: &Link, bytes: usize) -> Result<(), Refusal> {
         let (broker, bytes) = (&link.broker, bytes + REQUEST_OVERHEAD_BYTES);
