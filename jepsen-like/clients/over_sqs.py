@@ -111,6 +111,11 @@ def call_batch(
     return set(outcomes) == {"ok"}
 
 
+def key_of(group: str) -> int:
+    """A group that no producer sent is left for the checker to report."""
+    return int(group) if group.isdecimal() else history.CORRUPT
+
+
 def send_batch(client: Client, node: Node, items: list[Item]) -> bool:
     def entry(item: Item) -> tuple[Action, dict[str, object]]:
         fields: dict[str, object] = {"MessageBody": history.body(item["value"])}
@@ -170,7 +175,7 @@ def work_on_batch(queue: str, results: str, client: Client, node: Node) -> None:
                     "value": history.value_of(message["Body"]),
                     "id": number_of(message["MessageId"]),
                     "offset": int(attributes["SequenceNumber"]) if is_fifo(queue) else None,
-                    "key": int(attributes["MessageGroupId"]) if is_fifo(queue) else None,
+                    "key": key_of(attributes["MessageGroupId"]) if is_fifo(queue) else None,
                     "count": int(attributes["ApproximateReceiveCount"]),
                     "lease": lease,
                     "until": until,
