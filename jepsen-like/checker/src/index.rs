@@ -233,12 +233,21 @@ impl<'a> Message<'a> {
         seen.chain(self.confirm()).map(|proof| proof.end).min()
     }
 
-    /// A newer delivery proves that an unanswered ack had no effect.
     pub(crate) fn may_be_acknowledged_by(&self, time: Micros) -> bool {
         self.possible_acks().any(|(operation, ack)| {
-            operation.start <= time
-                && (operation.is_ok() || self.delivered_after(ack.lease).next().is_none())
+            operation.start <= time && (operation.is_ok() || !self.disproves_ack(ack.lease, time))
         })
+    }
+
+    /// Whether a newer delivery proves that an unanswered ack had no effect by `time`. A subscription's ack may still take effect after
+    /// that delivery: the message can return to the subscription, which makes the receipt valid again, while its client has stopped reading.
+    fn disproves_ack(&self, lease: u64, time: Micros) -> bool {
+        match self.delivery_of(lease) {
+            Some((_, held)) if held.until == 0 => {
+                (self.deliveries.iter()).any(|(receive, _)| time < receive.start)
+            }
+            _ => self.delivered_after(lease).next().is_some(),
+        }
     }
 
     pub(crate) fn may_be_cancelled_by(&self, time: Micros) -> bool {

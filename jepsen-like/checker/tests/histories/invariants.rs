@@ -14,7 +14,9 @@ const LOST: &[&str] = &[
     "publish 1; receive 1; {nack|ack} 1; drained",
     "publish 1; receive 1; drained; ack 1 info {|early}",
     // The second delivery shows that the ack had no effect.
-    "publish 1; receive 1; ack 1 info; {receive 1 count=2|}; drained",
+    "publish 1; receive 1 until=26; ack 1 info; {receive 1 count=2|}; drained",
+    // Unless it is a subscription's, which may have got the message back unseen.
+    "publish 1; receive 1 until={26|0}; ack 1 info; receive 1 count=2 client=2; drained",
     // Retention excuses only what it counts, and only in a stream.
     "declare queue=g stream=q; publish 1 2; drained queue=g trimmed={1|2}",
     "declare queue=g stream=q; publish 1; drained queue={q|g} trimmed=1",
