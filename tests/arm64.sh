@@ -7,9 +7,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 native=$(realpath "${TICKETRAIL_BIN:-$target/debug/ticketrail}")
-rust=1.94.0
 
-built=$(CARGO_TARGET_DIR=$target/arm64 .ci/with-conda rust=$rust,rust-std-aarch64-unknown-linux-gnu=$rust deploy/build.sh arm64 "${TICKETRAIL_PROFILE:-release}")
+built=$(CARGO_TARGET_DIR=$target/arm64 deploy/build.sh arm64 "${TICKETRAIL_PROFILE:-release}")
 work=$(mktemp -d)
 trap 'rm -rf --one-file-system "$work"' EXIT
 strip -o "$work/amd64" "$native"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from suites import Test
 
-TARGET = re.compile(r"^\s+(?:Running .*/deps/(\w+)-[0-9a-f]+\)|(Doc-tests \w+))$")
+TARGET = re.compile(r"^\s+(?:Running .*/out/(\w+)-[0-9a-f]+\)|(Doc-tests \w+))$")
 BEGINNING = re.compile(r"^running \d+ tests?$")
 RESULT = re.compile(r"^test (.+?)(?: - should panic| - compile)? \.\.\. (ok|FAILED|ignored)")
 END = re.compile(r"^test result: \w+\. \d+ passed; (\d+) failed")

@@ -13,7 +13,7 @@ from libtest import Result
 from suites import Suite, Test, assign
 
 RUN = """\
-     Running tests/processes/main.rs (target/debug/deps/processes-0123abcd)
+     Running tests/processes/main.rs (target/debug/build/ticketrail-tests/0123abcd/out/processes-0123abcd)
 running 4 tests
 test b::quick ... ok
 test c::left_out ... ignored, needs Docker

@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 90
     # The scripts install Debian 12's packages, as root.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --shm-size 1g
     steps:
       - uses: actions/checkout@v5

@@ -30,7 +30,7 @@ jobs:
     timeout-minutes: 180
     # Some suites mount disks and make network namespaces. Others reach containers on loopback, so the job has an engine of its own.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged --volume /dev:/dev --volume /var/lib/docker
     env:
       DOCKER_HOST: unix:///run/job-docker.sock

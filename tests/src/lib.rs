@@ -2,6 +2,11 @@
 //!
 //! Start reading at [`cluster`].
 
+#![allow(
+    clippy::result_large_err,
+    reason = "tests compare a `Refused` as one flat value"
+)]
+
 pub mod cluster;
 pub mod compose;
 pub mod pages;

@@ -90,7 +90,7 @@ impl Producing {
     /// So many of those that are left may be sent now.
     fn take(&self) -> u32 {
         let take = |left: u64| Some(left.saturating_sub(BATCH.into()));
-        let before = self.left.fetch_update(Relaxed, Relaxed, take).unwrap_or(0);
+        let before = self.left.try_update(Relaxed, Relaxed, take).unwrap_or(0);
         before.min(BATCH.into()) as u32
     }
 

@@ -273,7 +273,7 @@ type GetClusterResponse struct {
 	ServerVersion string `protobuf:"bytes,11,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
 	// The version of the replicated state machine in effect on all nodes.
 	StateMachineVersion uint32 `protobuf:"varint,12,opt,name=state_machine_version,json=stateMachineVersion,proto3" json:"state_machine_version,omitempty"`
-	// A change of the voters is in progress. The old and the new voters decide together until it is complete.
+	// A change of the voters is in progress.
 	ChangingVoters bool `protobuf:"varint,13,opt,name=changing_voters,json=changingVoters,proto3" json:"changing_voters,omitempty"`
 	// The disk use of the answering node. Absent just after its start.
 	Disk *DiskUse `protobuf:"bytes,14,opt,name=disk,proto3" json:"disk,omitempty"`

@@ -29,7 +29,7 @@ impl Pattern {
         let tree = Expr::parse_tree(text).map_err(|error| BadPattern(error.to_string()))?;
         let pass = steps(&tree.expr);
         if pass > PASS_STEPS_MAX {
-            let why = "it repeats too much; use smaller counts and fewer nested repeats";
+            let why = "it repeats too much; use smaller counts, fewer nested repeats, and no calls of groups";
             return Err(BadPattern(why.to_owned()));
         }
         RegexBuilder::new(text)
@@ -56,9 +56,10 @@ fn steps(expr: &Expr) -> usize {
         Expr::Concat(parts) | Expr::Alt(parts) => {
             parts.iter().map(steps).fold(0, usize::saturating_add)
         }
-        Expr::Group(child) | Expr::AtomicGroup(child) | Expr::LookAround(child, _) => {
-            steps(child).saturating_add(1)
-        }
+        Expr::Group(child) => steps(child).saturating_add(1),
+        Expr::AtomicGroup(child) | Expr::LookAround(child, _) => steps(child).saturating_add(1),
+        // Their work does not show in the tree.
+        Expr::SubroutineCall(_) | Expr::Absent(_) => usize::MAX,
         Expr::Repeat { child, lo, hi, .. } => {
             let most = if *hi == usize::MAX { OPEN_REPEATS } else { *hi };
             steps(child).saturating_mul(most.max(*lo))

@@ -80,9 +80,6 @@ pub struct ReplicaConfig {
     pub fetch_bytes_per_second: u64,
     /// Maximum bytes of a snapshot that a peer reads per request, unless a single body is larger.
     pub snapshot_piece_bytes: usize,
-    /// A deliberate bug for the simulator to find: a restarted leader resumes leading without an election.
-    #[doc(hidden)]
-    pub planted_leader_restore: bool,
     /// A deliberate fault for tests: this node applies the entry with this index differently from the other nodes.
     #[doc(hidden)]
     pub planted_divergence: Option<u64>,
@@ -112,7 +109,6 @@ impl ReplicaConfig {
             hold_bytes_max: 8 << 30,
             fetch_bytes_per_second: 128 << 20,
             snapshot_piece_bytes: 1 << 20,
-            planted_leader_restore: false,
             planted_divergence: None,
         }
     }
@@ -132,9 +128,8 @@ impl ReplicaConfig {
             election_timeout_min: third,
             election_timeout_max: third.saturating_mul(2),
             enable_pre_vote: Some(true),
-            // Off in production. By openraft's default, a restarted leader resumes its old term. If the crash lost entries that it had
-            // replicated before its own fsync, it would reuse their log ids for different entries.
-            enable_leader_restore: Some(self.planted_leader_restore),
+            // Otherwise a restarted leader raises its term without a pre-vote, which deposes its successor.
+            enable_leader_restore: Some(false),
             // openraft only sees a follower's log shrink if that follower is allowed to catch up (see `rollback`).
             allow_log_reversion: Some(true),
             // This crate decides when to write snapshots and purge the log, not openraft (see `checkpoint`).
@@ -143,7 +138,7 @@ impl ReplicaConfig {
             // A peer that lags gets log entries for as long as the log has them.
             replication_lag_threshold: u64::MAX,
             max_payload_entries: 1_024,
-            backoff: "20ms 40ms 80ms ..400ms".to_owned(),
+            backoff: Some("20ms 40ms 80ms ..400ms".to_owned()),
             ..Config::default()
         }
         .validate()

@@ -16,13 +16,13 @@ use crate::snapshot::files::{SnapshotFiles, StoredSnapshot, push_all};
 use crate::snapshot::hold::Holds;
 use crate::state::applied::ReplicaState;
 use crate::state::{disk_space, rows};
-use crate::types::{CommittedLeaderId, LogId, PeerAddress, SnapshotMeta, StoredMembership, Types};
+use crate::types::{CommittedLeaderId, LogId, Membership, SnapshotMeta, StoredMembership, Types};
 
 /// openraft's snapshot data: a handle to a file. It is a pointer because openraft's commands and futures all reserve space for
 /// one, and are copied several times per entry.
 pub(crate) type SnapshotFile = Arc<StoredSnapshot>;
 
-type FileSnapshot = Snapshot<CommittedLeaderId, u64, PeerAddress, SnapshotFile>;
+pub(crate) type FileSnapshot = Snapshot<CommittedLeaderId, Membership, SnapshotFile>;
 
 /// The state machine of one replica.
 pub(crate) struct Machine<R> {

@@ -47,7 +47,7 @@ pub struct Status {
     pub members: BTreeMap<NodeId, Member>,
     /// Term and index of the entry that set `members`, committed or not; `None` while there are no members.
     pub members_entry: Option<(u64, u64)>,
-    /// The voters are being changed: the old and the new ones decide together.
+    /// A change of the voters is not yet committed, or is between its two entries.
     pub changing_voters: bool,
     /// On the leader: when a majority last answered, in milliseconds before now.
     pub quorum_ack_ms_ago: Option<u64>,

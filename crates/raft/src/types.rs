@@ -25,11 +25,11 @@ pub(crate) type Vote = openraft::Vote<LeaderId>;
 /// Who belongs to the cluster.
 pub(crate) type Membership = openraft::Membership<u64, PeerAddress>;
 /// A membership, with the id of the log entry that set it.
-pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, PeerAddress>;
+pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, Membership>;
 /// An entry of the log.
-pub(crate) type Entry = openraft::Entry<CommittedLeaderId, EntryPayload<Payload, u64, PeerAddress>>;
+pub(crate) type Entry = openraft::Entry<CommittedLeaderId, EntryPayload<Payload, Membership>>;
 /// What a snapshot covers.
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, PeerAddress>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, Membership>;
 
 #[must_use]
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {
@@ -109,7 +109,9 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type Term = u64;
     type LeaderId = LeaderId;
     type Vote = Vote;
-    type Payload = EntryPayload<Payload, u64, PeerAddress>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, PeerAddress>;
+    type Payload = EntryPayload<Payload, Membership>;
     type Entry = Entry;
     type AsyncRuntime = R;
     type Responder<T>

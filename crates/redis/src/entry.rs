@@ -34,8 +34,7 @@ pub(crate) fn to_message(fields: &[Bytes]) -> Result<v1::Message, Error> {
         return Ok(message);
     }
     let mut names = BTreeSet::new();
-    for field in fields.chunks_exact(2) {
-        let (name, value) = (&field[0], &field[1]);
+    for [name, value] in fields.as_chunks().0 {
         if !names.insert(&name[..]) {
             return Err(Error::unsupported(format_args!(
                 "the field '{}' appears twice; fields are headers here, so each needs a name of its own",

@@ -15,6 +15,7 @@ const QUOTA_BYTES: u64 = 4 << 20;
 const BALLAST: &str = "ballast";
 const BALLAST_MESSAGE_BYTES: u64 = 512 << 10;
 
+#[allow(clippy::result_large_err, reason = "the error is the harness's")]
 impl Machines {
     /// Needs a majority. The next repair lifts the quota.
     pub(crate) async fn fill_quota(&mut self, shard: Shard) {

@@ -322,7 +322,7 @@ impl Model {
         }
         self.reached("redriven");
         let mut message = self.take_letter(at.queue, at.offset);
-        message.history.redriven_by = Some(id).filter(|_| !message.history.deaths.is_empty());
+        message.history.redriven_by = (!message.history.deaths.is_empty()).then_some(id);
         if message.history.deaths.is_empty() {
             message.published_at = self.wall_now;
         }

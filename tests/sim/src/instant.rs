@@ -15,6 +15,14 @@ impl Instant for SimInstant {
     fn now() -> Self {
         Self(clock_now())
     }
+
+    fn checked_add(&self, span: Duration) -> Option<Self> {
+        self.0.checked_add(span).map(Self)
+    }
+
+    fn checked_sub(&self, span: Duration) -> Option<Self> {
+        self.0.checked_sub(span).map(Self)
+    }
 }
 
 impl Add<Duration> for SimInstant {

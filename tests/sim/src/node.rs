@@ -416,7 +416,6 @@ impl SimNode {
             accept_loss: options.planted == Some(Planted::OldDisksTrusted),
             ..self.past.clone()
         };
-        config.planted_leader_restore = options.planted == Some(Planted::LeaderRestore);
         let is_late = options.planted == Some(Planted::FreedBeforeCheckpoint);
         let checkpoint = SimCheckpoint {
             durable: self.checkpoint.clone(),

@@ -1,4 +1,4 @@
-//! Bugs that the simulation must catch, or it proves nothing. All but the first are bugs of what is
+//! Bugs that the simulation must catch, or it proves nothing. They are bugs of what is
 //! simulated around the product; the product is as it is.
 
 use prost::Message as _;
@@ -14,8 +14,6 @@ use super::network::{Letter, Network};
 /// Bugs that must be caught.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Planted {
-    /// A restarted leader goes on without an election.
-    LeaderRestore,
     /// Entries are acknowledged before they are on the disk.
     AckBeforeSync,
     /// A vote is answered before it is on the disk.

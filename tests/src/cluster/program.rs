@@ -67,13 +67,9 @@ impl Program {
 pub fn profile_folder() -> PathBuf {
     let this = env::current_exe().expect("a running program has a path");
     let folder = this.parent().expect("a program lies in a folder");
-    // Tests lie in `deps`, programs beside it.
-    let folder = if folder.ends_with("deps") {
-        folder.parent().unwrap_or(folder)
-    } else {
-        folder
-    };
-    folder.to_owned()
+    // Tests lie in its `build/PACKAGE/HASH/out`, programs directly in it.
+    let depth = if folder.ends_with("out") { 4 } else { 0 };
+    folder.ancestors().nth(depth).unwrap_or(folder).to_owned()
 }
 
 /// Where an example of the workspace is; builds it first.

@@ -223,7 +223,15 @@ fn libraries() -> &'static [OsString] {
         let messages = String::from_utf8(run(&mut build).unwrap().stdout).unwrap();
         let parse = |line| serde_json::from_str::<Value>(line).unwrap();
         let messages: Vec<_> = messages.lines().map(parse).collect();
-        let mut arguments = vec!["-L".into(), profile_folder().join("deps").into()];
+        // Each crate has a folder of its own.
+        let files = messages
+            .iter()
+            .filter_map(|artifact| artifact["filenames"].as_array());
+        let folders = files
+            .flatten()
+            .filter_map(|file| Path::new(file.as_str()?).parent());
+        let mut arguments =
+            Vec::from_iter(folders.map(|it| format!("-Ldependency={}", it.display()).into()));
         for name in CRATES {
             let library = library(&messages, name);
             arguments.push(format!("--extern={name}={}", library.display()).into());

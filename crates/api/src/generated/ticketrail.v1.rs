@@ -41,7 +41,7 @@ pub struct GetClusterResponse {
     /// The version of the replicated state machine in effect on all nodes.
     #[prost(uint32, tag = "12")]
     pub state_machine_version: u32,
-    /// A change of the voters is in progress. The old and the new voters decide together until it is complete.
+    /// A change of the voters is in progress.
     #[prost(bool, tag = "13")]
     pub changing_voters: bool,
     /// The disk use of the answering node. Absent just after its start.

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use sha2::{Digest, Sha256};
 use ticketrail_core::SecretId;
 use ticketrail_proto::access_key::{Verifier, id_text};
@@ -52,9 +52,10 @@ impl SigningKey {
     fn derived(&self, text: &str, bytes: usize) -> String {
         let mac = Hmac::<Sha256>::new_from_slice(&self.0).expect("HMAC takes a key of any length");
         let mac = mac.chain_update(text).finalize().into_bytes();
-        let mut digits = format!("{mac:x}");
-        digits.truncate(2 * bytes);
-        digits
+        mac[..bytes]
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect()
     }
 
     /// What the state keeps of an access key.

@@ -229,7 +229,7 @@ impl Source {
         let max = row.max_connections;
         let one_more = |open: u32| (max == 0 || open < max).then_some(open + 1);
         let counted = &account.connections;
-        if (counted.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more)).is_err() {
+        if (counted.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more)).is_err() {
             return Err(Problem::too_many_connections(&row.name, max).retry_after(SLOT_AGAIN_AFTER));
         }
         slots.insert(row.id, ConnectionSlot(Arc::clone(account)));

@@ -20,37 +20,45 @@ macro_rules! number {
 number!(
     /// One incarnation of a queue. A name that is deleted and created again gets a new one, so
     /// that receipts of the old queue can never touch the new one. Never reused; starts at 1.
-    QueueId, u64
+    QueueId,
+    u64
 );
 number!(
     /// The id of an exchange. An exchange that is deleted and recreated gets a new id. Never reused; starts at 1.
-    ExchangeId, u64
+    ExchangeId,
+    u64
 );
 number!(
     /// Place of a message in one queue: dense, from 0, in commit order.
-    Offset, u64
+    Offset,
+    u64
 );
 number!(
     /// Identity of a message, unique in the cluster, growing in commit order; starts at 1. A dead
     /// letter keeps it.
-    MessageId, u64
+    MessageId,
+    u64
 );
 number!(
     /// Fencing number of a lease: grows with every grant of a queue, starts at 1. 0 is never
     /// granted and so never current.
-    Fence, u64
+    Fence,
+    u64
 );
 number!(
     /// A consumer's session, made by the node that it first connected to (random, 128 bits).
-    SessionId, u128
+    SessionId,
+    u128
 );
 number!(
     /// A producer (random, 128 bits).
-    ProducerId, u128
+    ProducerId,
+    u128
 );
 number!(
     /// A user. A name that is deleted and created again gets a new one. Never reused; starts at 1, after [`UserId::ANONYMOUS`].
-    UserId, u64
+    UserId,
+    u64
 );
 
 impl UserId {
@@ -62,37 +70,45 @@ impl UserId {
 
 number!(
     /// A secret of a user (random), unique in the cluster.
-    SecretId, u64
+    SecretId,
+    u64
 );
 number!(
     /// A node of the cluster; never 0, never used again once its disk is gone.
-    NodeId, u64
+    NodeId,
+    u64
 );
 number!(
     /// A random id for one run of a node's process, used to recognise sessions left over from an earlier run.
-    BootId, u64
+    BootId,
+    u64
 );
 number!(
     /// The identity of a node's storage (random, 128 bits), created with its folder: a node whose disk was lost or
     /// replaced has another one. 0 if the folder predates disk ids.
-    DiskId, u128
+    DiskId,
+    u128
 );
 number!(
     /// The id of a job: an operation on dead letters that spans many commands. Never reused; starts at 1.
-    JobId, u64
+    JobId,
+    u64
 );
 number!(
     /// The id of an interned failure reason; starts at 1. It can be reused once no message refers to it.
-    ReasonId, u32
+    ReasonId,
+    u32
 );
 number!(
     /// Replicated lease time: milliseconds that the cluster has lived through with a leader. Never
     /// goes back, stands still while there is no leader. Decides leases, delays, windows, grace.
-    LeaseTime, u64
+    LeaseTime,
+    u64
 );
 number!(
     /// Replicated wall time: milliseconds since 1970 UTC, from the median of the nodes' clocks.
-    WallTime, u64
+    WallTime,
+    u64
 );
 
 /// The key of a message: `xxh3_64` of its `group_key`, made by the node that takes the call. Keys with equal hashes are one key.

@@ -160,7 +160,7 @@ impl Messages {
         let Some(stream) = self.stream.as_deref() else {
             return view;
         };
-        let totals = Some(&stream.totals).filter(|_| self.stored() > 0);
+        let totals = (self.stored() > 0).then_some(&stream.totals);
         let bytes = u64::try_from(stream.totals.bytes()).unwrap_or(u64::MAX);
         let end = self.readable_end();
         let held = self.stored_range(end, self.next_offset);

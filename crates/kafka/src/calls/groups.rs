@@ -114,7 +114,7 @@ pub(crate) async fn describe(
 
 /// As on Kafka, only a stable group shows its protocol and its assignments.
 fn described(Membership { group, members }: Membership) -> DescribedGroup {
-    let protocol = Some(group.protocol.as_str()).filter(|_| group.phase == GroupPhase::Stable);
+    let protocol = (group.phase == GroupPhase::Stable).then_some(group.protocol.as_str());
     let members = members
         .into_iter()
         .map(|(member_id, member)| DescribedMember {

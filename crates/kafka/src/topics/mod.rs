@@ -126,7 +126,7 @@ impl<'a> Topics<'a> {
         };
         let add = |now| Some(now + more).filter(|sum| *sum <= DESCRIBED_PARTITIONS_MAX as u64);
         let counted = self.partitions.get_or_init(count).await;
-        let added = counted.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let added = counted.try_update(Ordering::Relaxed, Ordering::Relaxed, add);
         added.map(drop).map_err(|now| {
             let text = format!(
                 "the topics have {now} partitions, and may have {DESCRIBED_PARTITIONS_MAX} together; ask for fewer, or delete topics"

@@ -1,8 +1,8 @@
 //! Passes membership changes to openraft, one at a time, and translates its answers. The caller decides which changes are
 //! allowed.
 //!
-//! Voters change in two entries (joint consensus). A leader that dies between them leaves both
-//! sets in force together; [`MemberChange::Finish`] is what the next one does about it.
+//! One voter is added or removed in one entry. A leader of release 0.4.0 or earlier uses two (joint consensus). If it dies between
+//! them, both sets stay in force until the next leader applies [`MemberChange::Finish`].
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -248,7 +248,9 @@ impl<R: Runtime> Engine for Node<R> {
                 RaftError::APIError(InitializeError::NotAllowed(_)) => {
                     BootstrapError::AlreadyInitialized
                 }
-                RaftError::APIError(InitializeError::NotInMembers(_)) => BootstrapError::NotAMember,
+                RaftError::APIError(
+                    InitializeError::NotInMembers(_) | InitializeError::InvalidMembership(_),
+                ) => BootstrapError::NotAMember,
                 RaftError::Fatal(_) => BootstrapError::Stopped,
             })
         })
@@ -334,12 +336,15 @@ impl<R: Runtime> Engine for Node<R> {
             went_on_without,
             fetching: self.transfers.receiving.progress(),
             missing_space_bytes: self.transfers.receiving.missing_space_bytes(),
-            changing_voters: metrics
-                .membership_config
-                .membership()
-                .get_joint_config()
-                .len()
-                > 1,
+            changing_voters: {
+                let [newest, committed] = [
+                    &metrics.membership_config,
+                    &metrics.committed_membership_config,
+                ]
+                .map(|it| it.membership().get_joint_config());
+                // A follower may not know yet what is committed.
+                newest.len() > 1 || metrics.state.is_leader() && newest != committed
+            },
             quorum_ack_ms_ago: metrics.last_quorum_acked.map(|at| ms(at.elapsed())),
             leader_contact_ms_ago: contact.map(ms),
             digest: applied.state.digest(),
@@ -354,9 +359,7 @@ impl<R: Runtime> Engine for Node<R> {
         Box::pin(async move {
             // An error means a timeout, or that Raft had already stopped.
             let _ = R::timeout(SHUTDOWN_MAX, raft.shutdown()).await;
-            // Rust 1.88 cannot prove a timeout `Send` if its output is the guard.
-            let received = async { drop(transfers.receiving.running.lock().await) };
-            let _ = R::timeout(SHUTDOWN_MAX, received).await;
+            drop(R::timeout(SHUTDOWN_MAX, transfers.receiving.running.lock()).await);
             if let Some(mut worker) = worker {
                 worker.ask();
                 let _ = R::timeout(SHUTDOWN_MAX, worker.ended()).await;

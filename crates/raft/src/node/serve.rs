@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use openraft::errors::RaftError;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
 };
 use ticketrail_core::NodeId;
 use ticketrail_proto::peer::{self, read_index_response};
@@ -49,7 +49,7 @@ async fn append<R: Runtime>(
     let agreed = request.agreed_digest.and_then(codec::digest_from_peer);
     let request = append_request(sender, request)?;
     let answer = node.raft.append_entries(request).await.map_err(stopped)?;
-    let from_leader = !matches!(answer, AppendEntriesResponse::HigherVote(_));
+    let from_leader = !matches!(answer, Err(AppendError::HigherVote(_)));
     if let Some(agreed) = agreed.filter(|_| from_leader) {
         node.shared.compared(node.shared.digests.expect(agreed));
     }
@@ -73,7 +73,8 @@ async fn handle_other<R: Runtime>(
             {
                 return Err(PeerRefusal::Unverified);
             }
-            ask.leadership_transfer = request.leadership_transfer;
+            // A transfer ends the lease of whichever leader this node follows. That is safe, since no read relies on a lease.
+            ask.leadership_transfer_from = request.leadership_transfer.then(|| node.metrics().vote);
             let answer = node.raft.vote(ask).await.map_err(stopped)?;
             Ok(PeerResponse::Vote(peer::VoteResponse {
                 header,
@@ -291,7 +292,7 @@ fn append_request<R: Runtime>(
 fn append_response<R: Runtime>(
     node: &Node<R>,
     header: Option<peer::Header>,
-    answer: AppendEntriesResponse<Types<R>>,
+    answer: AppendResult<Types<R>>,
 ) -> peer::AppendEntriesResponse {
     use peer::AppendOutcome as Outcome;
     let mut response = peer::AppendEntriesResponse {
@@ -301,17 +302,14 @@ fn append_response<R: Runtime>(
         absences: node.rollback.absences(),
         ..Default::default()
     };
-    if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
+    if !matches!(answer, Err(AppendError::HigherVote(_))) {
         node.shared.note_leader_contact();
     }
     match answer {
-        AppendEntriesResponse::Success => response.set_outcome(Outcome::Success),
-        AppendEntriesResponse::PartialSuccess(matched) => {
-            response.set_outcome(Outcome::PartialSuccess);
-            response.matched = matched.map(codec::id_to_peer);
-        }
-        AppendEntriesResponse::Conflict => response.set_outcome(Outcome::Conflict),
-        AppendEntriesResponse::HigherVote(vote) => {
+        // openraft takes all entries of a request, or none.
+        Ok(_) => response.set_outcome(Outcome::Success),
+        Err(AppendError::Conflict { .. }) => response.set_outcome(Outcome::Conflict),
+        Err(AppendError::HigherVote(vote)) => {
             response.set_outcome(Outcome::HigherVote);
             response.vote = Some(codec::vote_to_peer(&vote));
         }

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures::{Stream, StreamExt};
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 
 use super::batching::Batcher;
 use super::network::Failure;
@@ -14,7 +14,7 @@ use crate::runtime::in_order::InOrder;
 use crate::types::{LogId, Types};
 
 /// A peer's answer to an append, and the last log id that the append covered.
-pub(crate) type Answered<R> = Result<(StreamAppendResult<Types<R>>, Option<LogId>), Failure<R>>;
+pub(crate) type Answered<R> = Result<(AppendResult<Types<R>>, Option<LogId>), Failure<R>>;
 
 /// The stream of a peer's answers. It ends after the first answer that is not a full success; openraft then starts again where
 /// the peer's log ends.
@@ -49,7 +49,7 @@ where
     C: FnMut(AppendEntriesRequest<Types<R>>) -> F,
     F: Future<Output = Answered<R>>,
 {
-    type Item = Result<StreamAppendResult<Types<R>>, Failure<R>>;
+    type Item = Result<AppendResult<Types<R>>, Failure<R>>;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();

@@ -6,7 +6,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::Stream;
+use futures::{Stream, StreamExt, stream};
+use openraft::OptionalSend;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
@@ -14,10 +15,9 @@ use openraft::errors::{
 use openraft::network::v2::RaftNetworkV2;
 use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use openraft::{OptionalSend, Snapshot};
 use ticketrail_core::NodeId;
 use ticketrail_proto::peer;
 
@@ -26,15 +26,15 @@ use super::batching::{Batcher, end_of};
 use crate::rollback::RollbackGuard;
 use crate::runtime::Runtime;
 use crate::state::applied::ReplicaState;
-use crate::state_machine::SnapshotFile;
+use crate::state_machine::{FileSnapshot, SnapshotFile};
 use crate::transfer::Offering;
-use crate::types::{CommittedLeaderId, PeerAddress, Types, Vote};
+use crate::types::{LogId, PeerAddress, Types, Vote};
 use crate::wire::codec;
 use crate::wire::header::PeerHeader;
 use crate::wire::transport::{PeerRequest, PeerResponse, Transport, TransportError};
 
 pub(crate) type Failure<R> = RPCError<Types<R>>;
-type Appended<'s, R> = BoxStream<'s, Result<StreamAppendResult<Types<R>>, Failure<R>>>;
+type Appended<'s, R> = BoxStream<'s, Result<AppendResult<Types<R>>, Failure<R>>>;
 
 /// Makes a client per peer and purpose; all share the one transport.
 pub(crate) struct Network<R> {
@@ -58,7 +58,15 @@ impl<R: Runtime> RaftNetworkFactory<Types<R>> for Network<R> {
                 append_timeout: self.append_timeout,
             },
             offering: self.offering.clone(),
+            sends_heartbeats: false,
             runtime: PhantomData,
+        }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, address: &PeerAddress) -> PeerClient<R> {
+        PeerClient {
+            sends_heartbeats: true,
+            ..self.new_client(target, address).await
         }
     }
 }
@@ -68,6 +76,7 @@ pub(crate) struct PeerClient<R> {
     target: NodeId,
     link: PeerLink,
     offering: Arc<Offering>,
+    sends_heartbeats: bool,
     runtime: PhantomData<fn() -> R>,
 }
 
@@ -123,11 +132,11 @@ impl PeerLink {
         &self,
         target: NodeId,
         request: AppendEntriesRequest<Types<R>>,
-    ) -> impl Future<Output = Result<AppendEntriesResponse<Types<R>>, Failure<R>>> + Send + use<R>
-    {
+    ) -> impl Future<Output = Result<AppendResult<Types<R>>, Failure<R>>> + Send + use<R> {
         let link = self.clone();
         let follower = (target, request.vote.leader_id().term);
         let is_muted = request.entries.is_empty() && self.shared.muted().contains(&follower);
+        let (prev, last) = (request.prev_log_id, end_of(&request));
         let mut request = peer::AppendEntriesRequest {
             header: self.peer_header.to(target),
             vote: Some(codec::vote_to_peer(&request.vote)),
@@ -163,7 +172,7 @@ impl PeerLink {
                     if response.outcome() != peer::AppendOutcome::HigherVote {
                         link.shared.answered.note(target, sent);
                     }
-                    append_response(response)
+                    append_result(response, prev, last)
                 }
                 _ => Err(invalid_answer("an answer of another kind")),
             }
@@ -185,18 +194,21 @@ fn unverified<R: Runtime>() -> Failure<R> {
     unreachable("a disk is not verified")
 }
 
-fn append_response<R: Runtime>(
+/// Decodes the answer to an append of the entries after `prev`, up to `last`.
+fn append_result<R: Runtime>(
     response: peer::AppendEntriesResponse,
-) -> Result<AppendEntriesResponse<Types<R>>, Failure<R>> {
+    prev: Option<LogId>,
+    last: Option<LogId>,
+) -> Result<AppendResult<Types<R>>, Failure<R>> {
     use peer::AppendOutcome as Outcome;
     match response.outcome() {
-        Outcome::Success => Ok(AppendEntriesResponse::Success),
-        Outcome::PartialSuccess => Ok(AppendEntriesResponse::PartialSuccess(
-            response.matched.map(codec::id_from_peer),
-        )),
-        Outcome::Conflict => Ok(AppendEntriesResponse::Conflict),
+        Outcome::Success => Ok(Ok(last)),
+        Outcome::PartialSuccess => Ok(Ok(response.matched.map(codec::id_from_peer))),
+        Outcome::Conflict => prev
+            .map(|log_id| Err(AppendError::Conflict { log_id, hint: None }))
+            .ok_or_else(|| invalid_answer("a conflict before the first entry")),
         Outcome::HigherVote => codec::vote_from_peer(response.vote)
-            .map(AppendEntriesResponse::HigherVote)
+            .map(|vote| Err(AppendError::HigherVote(vote)))
             .ok_or_else(|| invalid_answer("a higher vote is missing")),
         Outcome::Unverified | Outcome::OldDisk => Err(unverified()),
         Outcome::Unspecified => Err(invalid_answer("an append without outcome")),
@@ -236,7 +248,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
         &mut self,
         request: AppendEntriesRequest<Types<R>>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types<R>>, Failure<R>> {
+    ) -> Result<AppendResult<Types<R>>, Failure<R>> {
         self.link.append(self.target, request).await
     }
 
@@ -247,29 +259,37 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
     /// panic.
     fn stream_append<'s, S>(
         &'s mut self,
-        input: S,
-        _: RPCOption,
+        mut input: S,
+        option: RPCOption,
     ) -> BoxFuture<'s, Result<Appended<'s, R>, Failure<R>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types<R>>> + OptionalSend + Unpin + 'static,
     {
         let (target, link) = (self.target, self.link.clone());
+        if self.sends_heartbeats {
+            // openraft sends no other heartbeat until this one ends, and an append's timeout is longer than the election's.
+            return Box::pin(async move {
+                let request = input
+                    .next()
+                    .await
+                    .ok_or_else(|| unreachable("no heartbeat to send"))?;
+                let answer = R::timeout(option.hard_ttl(), link.append(target, request)).await;
+                let answer = answer.unwrap_or_else(|_| Err(unreachable("a heartbeat timed out")));
+                Ok(stream::iter([answer]).boxed())
+            });
+        }
         let requests = Batcher::new(input, link.shared.commits.waited(target));
         let mut has_begun = false;
         let call = move |request: AppendEntriesRequest<Types<R>>| {
             let follows_another = std::mem::replace(&mut has_begun, true);
-            let prev = request.prev_log_id;
             let last = end_of(&request);
             let call = link.append(target, request);
             async move {
                 match call.await? {
-                    AppendEntriesResponse::Conflict if prev.is_none() => {
-                        Err(invalid_answer("a conflict before the first entry"))
-                    }
-                    AppendEntriesResponse::Conflict if follows_another => {
+                    Err(AppendError::Conflict { .. }) if follows_another => {
                         Err(invalid_answer("an append overtook the one before it"))
                     }
-                    response => Ok((response.into_stream_result(prev, last), last)),
+                    result => Ok((result, last)),
                 }
             }
         };
@@ -294,7 +314,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
             header: self.link.peer_header.to(self.target),
             vote: Some(codec::vote_to_peer(&request.vote)),
             last_log_id: request.last_log_id.map(codec::id_to_peer),
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer: request.leadership_transfer_from.is_some(),
         });
         match self.call(RPCTypes::Vote, request, &option).await? {
             PeerResponse::Vote(answer) => {
@@ -321,7 +341,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
             vote: Some(codec::vote_to_peer(&request.vote)),
             last_log_id: request.last_log_id.map(codec::id_to_peer),
         });
-        match self.call(RPCTypes::Vote, request, &option).await? {
+        match self.call(RPCTypes::PreVote, request, &option).await? {
             PeerResponse::PreVote(answer) => {
                 rollback.hear_answer(self.target, &answer);
                 vote_response(answer.vote, answer.last_log_id, answer.granted)
@@ -334,7 +354,7 @@ impl<R: Runtime> RaftNetworkV2<Types<R>> for PeerClient<R> {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: Snapshot<CommittedLeaderId, u64, PeerAddress, SnapshotFile>,
+        snapshot: FileSnapshot,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types<R>>, StreamingError<Types<R>>> {

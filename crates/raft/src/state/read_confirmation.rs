@@ -1,9 +1,8 @@
 //! Tracks when the requests that each peer answered were sent, to know that a read is confirmed.
 //!
-//! A leader may serve a read once a majority has answered requests that were sent after the read began. openraft's own check is
-//! too weak: it credits an answer to all requests that end at the same entry, as requests that carry only a commit do. A late
-//! answer could then confirm a newer request that was never sent, and a leader that is cut off would serve reads. So this module
-//! numbers each call as it is sent (`a_late_answer_confirms_no_read_of_a_leader_that_is_cut_off`).
+//! A leader may serve a read once a majority has answered requests that were sent after the read began. openraft sees neither
+//! when `batching` sends a request nor which ones it merges, and infers that from log ids. This module numbers each call as it is
+//! sent, as a second check for reads (`a_late_answer_confirms_no_read_of_a_leader_that_is_cut_off`) and for `check_quorum`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};

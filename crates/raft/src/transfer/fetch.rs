@@ -174,7 +174,7 @@ impl Fetcher {
                 let has_lost = offloaded.has_other_than(archive.map(|it| it.id));
                 // Only a voter is told of a fork, and the check cannot find one among archived or paged messages.
                 let members = checked.meta().last_membership.membership();
-                let is_learner = members.learner_ids().any(|id| id == node.0);
+                let is_learner = members.non_write_voter_ids().any(|id| id == node.0);
                 let may_miss_fork = is_learner && state.last_archive().is_some();
                 let last_kept = last_kept.filter(|_| !has_lost && !may_miss_fork);
                 let own = own_bodies::check(&state, &log, last_kept, offloaded.is_marked());

@@ -47,6 +47,7 @@ fn unreachable<R: Runtime>(what: impl ToString) -> Failure<R> {
     StreamingError::Unreachable(Unreachable::new(&error))
 }
 
+#[allow(clippy::result_large_err, reason = "the error is openraft's")]
 impl Offering {
     /// Offers a snapshot to `target`, and waits until `target` has caught up to at least the snapshot's last entry.
     pub(crate) async fn run<R: Runtime>(
@@ -145,7 +146,6 @@ impl Offering {
         holds.take(Some(wanted.index), applied_bytes)
     }
 
-    #[allow(clippy::result_large_err, reason = "the error is openraft's")]
     fn take<R: Runtime>(
         &self,
         target: NodeId,

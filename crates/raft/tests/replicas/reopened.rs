@@ -32,7 +32,7 @@ impl CheckpointOpener for Opener {
     fn open(&mut self) -> Result<Box<dyn CheckpointStore>, CheckpointError> {
         let less = |left: u64| left.checked_sub(1);
         let (set, fetch) = (Ordering::Relaxed, Ordering::Relaxed);
-        if self.locked.fetch_update(set, fetch, less).is_ok() {
+        if self.locked.try_update(set, fetch, less).is_ok() {
             return Err(CheckpointError::Io {
                 operation: "open",
                 source: io::ErrorKind::WouldBlock.into(),

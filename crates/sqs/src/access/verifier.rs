@@ -2,7 +2,7 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use http::Uri;
 use http::request::Parts;
 use jiff::Timestamp;

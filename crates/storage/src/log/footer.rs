@@ -136,14 +136,14 @@ impl Footer {
         let (places, terms) = rest
             .split_at_checked(entries.checked_mul(PLACE_BYTES)?)
             .filter(|(_, rest)| Some(rest.len()) == terms.checked_mul(TERM_BYTES))?;
-        let pair = |place: &[u8]| (u32_at(place, 0), u32_at(place, 4));
-        let run = |run: &[u8]| (u64_at(run, 0), u64_at(run, 8));
+        let pair = |place: &[u8; PLACE_BYTES]| (u32_at(place, 0), u32_at(place, 4));
+        let run = |run: &[u8; TERM_BYTES]| (u64_at(run, 0), u64_at(run, 8));
         let footer = Self {
             first_sequence: u64_at(head, 0),
             truncated_from: Some(u64_at(head, 8)).filter(|from| *from != NONE),
             first_index: u64_at(head, 16),
-            places: places.chunks_exact(PLACE_BYTES).map(pair).collect(),
-            terms: terms.chunks_exact(TERM_BYTES).map(run).collect(),
+            places: places.as_chunks().0.iter().map(pair).collect(),
+            terms: terms.as_chunks().0.iter().map(run).collect(),
         };
         let begins = footer.terms.first().map(|(first, _)| *first);
         let fits = match begins {

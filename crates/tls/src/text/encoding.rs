@@ -69,7 +69,11 @@ impl Encoding {
         };
         // An odd length is accepted only if the text is still being written, or has whole lines of wide characters.
         let fits = |order: &Order| {
-            let mut numbers = head.chunks_exact(2).map(|pair| order.number(pair));
+            let mut numbers = head
+                .as_chunks::<2>()
+                .0
+                .iter()
+                .map(|pair| order.number(pair));
             head.len().is_multiple_of(2) || is_growing || numbers.any(|number| number == 0x0A)
         };
         match order_of(4) {
@@ -132,13 +136,13 @@ fn decode_utf16(
     text: &mut Vec<u8>,
     ended: bool,
 ) -> Result<(), &'static str> {
-    let unit = |pair: &[u8]| order.number(pair) as u16;
-    let pairs = raw.chunks_exact(2);
+    let unit = |pair: &[u8; 2]| order.number(pair) as u16;
+    let pairs = raw.as_chunks::<2>().0;
     // Hold back a trailing high surrogate until the rest of its pair arrives.
-    let is_half = |pair: &[u8]| (0xD800..0xDC00).contains(&unit(pair));
-    let waits = !ended && pairs.clone().next_back().is_some_and(is_half);
+    let is_half = |pair: &[u8; 2]| (0xD800..0xDC00).contains(&unit(pair));
+    let waits = !ended && pairs.last().is_some_and(is_half);
     let whole = pairs.len() - usize::from(waits);
-    for character in char::decode_utf16(pairs.take(whole).map(unit)) {
+    for character in char::decode_utf16(pairs[..whole].iter().map(unit)) {
         let Ok(character) = character else {
             return Err(
                 "here is half of a UTF-16 character (a lone surrogate), which cannot be read",

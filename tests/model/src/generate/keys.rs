@@ -102,7 +102,7 @@ impl Generator {
         let next_key = |_| {
             if key.is_none() || !sticks || dice.one_in(4) {
                 let other = KeyHash::new(dice.between(1, habits.keys));
-                key = Some(other).filter(|_| !dice.one_in(habits.keyless));
+                key = (!dice.one_in(habits.keyless)).then_some(other);
             }
             key
         };
@@ -113,7 +113,7 @@ impl Generator {
         if dice.one_in(habits.deduplicated) {
             let id = |_| {
                 let id = DeduplicationHash::new(dice.between(1, habits.ids).into());
-                Some(id).filter(|_| !dice.one_in(4))
+                (!dice.one_in(4)).then_some(id)
             };
             c.deduplication_ids = (0..length).map(id).collect();
         }

@@ -115,7 +115,7 @@ impl Generator {
                 request: None,
                 settle: Settle {
                     session: Some(session),
-                    owner: Some(owner).filter(|_| !self.wrong()),
+                    owner: (!self.wrong()).then_some(owner),
                     ranges: Vec::new(),
                     reasons: Vec::new(),
                 },

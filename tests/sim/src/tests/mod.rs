@@ -533,14 +533,6 @@ fn a_node_that_hears_its_leader_and_cannot_reach_it_says_so() {
     caught(Planted::WayUntried, only, 2, &["cannot reach its leader"]);
 }
 
-/// The bug for which `enable_leader_restore` is off: a leader that restarts in its old term uses log
-/// ids again of entries which its crash took and its followers have.
-#[test]
-fn a_leader_that_returns_without_an_election_is_caught() {
-    let signs = ["with digest", "are lost", "the log has", "stopped itself"];
-    caught(Planted::LeaderRestore, &[Fault::LeaderBlinks], 50, &signs);
-}
-
 #[test]
 fn a_vote_that_is_answered_before_it_is_on_the_disk_is_caught() {
     let signs = ["both lead term", "with digest", "does not start"];

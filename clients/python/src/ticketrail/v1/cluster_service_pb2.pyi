@@ -177,7 +177,7 @@ class GetClusterResponse(google.protobuf.message.Message):
     state_machine_version: builtins.int
     """The version of the replicated state machine in effect on all nodes."""
     changing_voters: builtins.bool
-    """A change of the voters is in progress. The old and the new voters decide together until it is complete."""
+    """A change of the voters is in progress."""
     next_node_id: builtins.int
     """The lowest id for a new node that no node of this cluster ever had, according to the entries that the answering node has
     applied.

@@ -149,7 +149,7 @@ impl List<'_> {
         speller.visit_type_mut(&mut block.self_ty);
         speller.own_type = Some((*block.self_ty).clone());
         speller.visit_generics_mut(&mut block.generics);
-        let of_trait = block.trait_.as_mut().map(|(_, path, _)| {
+        let of_trait = block.trait_.as_mut().map(|(path, _)| {
             speller.visit_path_mut(path);
             format!("{} for ", text(path.segments.last().unwrap()))
         });
@@ -221,7 +221,7 @@ impl VisitMut for Speller<'_> {
             self.met_public |= self.list.public.contains(&found);
             self.met_private |= !self.list.public.contains(&found);
         }
-        let arguments = path.segments.pop().unwrap().into_value().arguments;
+        let arguments = path.segments.pop().unwrap().arguments;
         *path = syn::parse_str(&short(modules, &found)).unwrap();
         path.segments.last_mut().unwrap().arguments = arguments;
     }
@@ -240,8 +240,7 @@ impl VisitMut for Speller<'_> {
                 *one.pat = parse_quote!(_);
                 self.visit_type_mut(&mut one.ty);
             }
-            syn::FnArg::Receiver(one) if one.reference.is_none() => one.mutability = None,
-            syn::FnArg::Receiver(_) => {}
+            syn::FnArg::Receiver(one) => one.mutability = None,
         }
     }
 

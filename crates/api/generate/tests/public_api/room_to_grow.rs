@@ -66,8 +66,7 @@ impl VisitMut for Search<'_> {
         let mut words = patterns
             .iter()
             .flat_map(|pattern| pattern.split([' ', '(']));
-        let takes_the_rest =
-            |arm: &syn::Arm| matches!(arm.pat, syn::Pat::Wild(_)) && arm.guard.is_none();
+        let takes_the_rest = |arm: &syn::Arm| matches!(arm.pat, syn::Pat::Wild(_));
         if let Some(name) = words.find(|word| self.enums.contains(word))
             && !choice.arms.iter().any(takes_the_rest)
         {

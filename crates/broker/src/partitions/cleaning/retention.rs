@@ -85,7 +85,7 @@ impl PartitionSizes {
             }
         }
         removals.flush().await?;
-        self.seen = Some(now).filter(|_| !removals.has_leftovers);
+        self.seen = (!removals.has_leftovers).then_some(now);
         Ok(())
     }
 }

@@ -219,10 +219,10 @@ impl Parser<'_> {
             'd' => (b'0'..=b'9').collect(),
             'w' => (0..128)
                 .filter(u8::is_ascii_alphanumeric)
-                .chain([b'_'])
+                .chain(*b"_")
                 .collect(),
             // A name has no control characters, and so no other ASCII whitespace.
-            's' => Set::from_iter([b' ']),
+            's' => Set::from_iter(*b" "),
             _ if sign.is_ascii_punctuation() || sign == ' ' => Set::from_iter([sign as u8]),
             _ => return Err(BAD_ESCAPE),
         };

@@ -67,7 +67,7 @@ impl Line {
 
     fn send(
         &mut self,
-        payload: Option<EntryPayload<Payload, u64, crate::PeerAddress>>,
+        payload: Option<EntryPayload<Payload, crate::types::Membership>>,
         commit: u64,
     ) {
         let prev_log_id = Some(log_id(1, self.last));

@@ -143,7 +143,7 @@ fn decode_footer(
     {
         return None;
     }
-    let places = payload.chunks_exact(PLACE_BYTES);
+    let places = payload.as_chunks::<PLACE_BYTES>().0.iter();
     let indexes: Vec<u64> = places.clone().map(|place| u64_at(place, 0)).collect();
     let mut offsets: Vec<u32> = places.map(|place| u32_at(place, 8)).collect();
     offsets.push(footer_at);

@@ -66,7 +66,7 @@ impl Counts {
         let wanted = u64::from(wanted);
         let before = self
             .left
-            .fetch_update(Relaxed, Relaxed, |left| Some(left.saturating_sub(wanted)))
+            .try_update(Relaxed, Relaxed, |left| Some(left.saturating_sub(wanted)))
             .unwrap_or_default();
         before.min(wanted) as u32
     }

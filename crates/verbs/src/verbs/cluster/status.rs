@@ -280,8 +280,7 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
         )
     }));
     if newest.changing_voters {
-        let told = "the voters are being changed: the old and the new ones decide together";
-        remarks.push(told.to_owned());
+        remarks.push("the voters are being changed".to_owned());
     }
     let voters = rows
         .iter()
