@@ -61,7 +61,11 @@ impl VisitMut for Search<'_> {
         let patterns: Vec<_> = choice
             .arms
             .iter()
-            .map(|arm| arm.pat.to_token_stream().to_string())
+            .map(|arm| match &arm.pat {
+                syn::Pat::Guard(guarded) => &*guarded.pat,
+                pattern => pattern,
+            })
+            .map(|pattern| pattern.to_token_stream().to_string())
             .collect();
         let mut words = patterns
             .iter()
