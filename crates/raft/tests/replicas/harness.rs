@@ -60,6 +60,8 @@ pub(crate) struct Wires {
     cut_links: Mutex<BTreeSet<(NodeId, NodeId)>>,
     /// The nodes whose answers to appends are held back for now.
     late: watch::Sender<BTreeSet<NodeId>>,
+    /// The nodes that handle calls, but whose answers never arrive.
+    pub(crate) unheard: Mutex<BTreeSet<NodeId>>,
     /// Calls that did not get through.
     pub(crate) calls_lost: AtomicU64,
     /// Reads of a snapshot that did not get through.
@@ -121,6 +123,9 @@ impl Transport for Wire {
             };
             let has_entries = matches!(&request, PeerRequest::AppendEntries(append) if !append.entries.is_empty());
             let answer = peer.handle(request).await;
+            if wires.unheard.lock().unwrap().contains(&target) {
+                std::future::pending::<()>().await;
+            }
             if has_entries {
                 let mut late = wires.late.subscribe();
                 let arrives = late.wait_for(|late| !late.contains(&target)).await;

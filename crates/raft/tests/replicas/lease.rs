@@ -1,6 +1,6 @@
 //! A leader that no majority answers.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::harness::{Cluster, entry, eventually, publish};
 use ticketrail_core::NodeId;
@@ -94,4 +94,22 @@ async fn a_leader_with_one_follower_of_four_lets_a_connected_majority_elect_anot
     assert_ne!(cluster.leader().await, leader);
     cluster.wires.heal();
     cluster.agreed().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unanswered_heartbeat_does_not_hold_back_the_next() {
+    let cluster = Cluster::start_with(3, |config| config.append_timeout_ms = 3_600_000).await;
+    cluster.agreed().await;
+    let follower = NodeId(cluster.leader().await.0 % 3 + 1);
+    cluster.wires.unheard.lock().unwrap().insert(follower);
+    let held = Instant::now();
+    eventually(
+        "a heartbeat long after the first unanswered one",
+        async || {
+            let silence =
+                Duration::from_millis(cluster.replica(follower).status().leader_contact_ms_ago?);
+            (held.elapsed() > silence + Duration::from_secs(1)).then_some(())
+        },
+    )
+    .await;
 }

@@ -123,3 +123,26 @@ async fn changes_that_make_no_sense_are_refused() {
         "{at_leader:?}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_voters_are_changing_until_the_change_is_committed() {
+    let cluster = Cluster::start(3).await;
+    let leader = cluster.leader().await;
+    cluster.propose(leader, &[publish(1)]).await;
+    let (leaves, stays) = (NodeId(leader.0 % 3 + 1), NodeId((leader.0 + 1) % 3 + 1));
+    cluster.wires.hold_answers(&[stays]);
+    let replica = cluster.replica(leader).clone();
+    let change =
+        tokio::spawn(async move { replica.change_members(MemberChange::Demote(leaves)).await });
+    eventually("the new voters in the leader's log", async || {
+        (voters(&cluster, leader).len() == 2).then_some(())
+    })
+    .await;
+    assert!(cluster.replica(leader).status().changing_voters);
+    cluster.wires.hold_answers(&[]);
+    change.await.unwrap().unwrap();
+    eventually("the end of the change", async || {
+        (!cluster.replica(leader).status().changing_voters).then_some(())
+    })
+    .await;
+}
