@@ -32,7 +32,7 @@ if [ ! -x "$program" ]; then
     trap 'rm -rf "$source"' EXIT
     git archive "$commit" | tar -xm -C "$source"
 
-    # With today's profile, the dependencies that `cargo test --workspace` has built are used again. The release's own crates are not
+    # With today's profile, the dependencies that still have the same version are used again. The release's own crates are not
     # optimised: that takes longer than the release runs in tests.
     {
         git show "$commit:Cargo.toml" | awk '/^\[/ { keep = !/^\[profile\./ } keep'

@@ -129,7 +129,9 @@ def test_a_commit_fails_if_another_worker_has_its_message(cluster, program, conn
 
 @pytest.mark.differs
 @pytest.mark.parametrize("sent", [["done"], []], ids=["with a result", "without a result"])
-def test_a_commit_fails_if_its_ack_was_lost_with_its_node(cluster, program, connect, failover, relay, queue, name, sent):
+def test_a_commit_fails_if_its_ack_was_lost_with_its_node(
+    cluster, program, connect, failover, relay, queue, name, sent
+):
     """The link breaks inside `commit`, between its check for a failover and its request. These are its steps."""
     program.send(queue, "job")
     port = cluster.leader().openwire_port

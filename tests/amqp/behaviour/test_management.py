@@ -349,7 +349,7 @@ def test_the_fields_are_those_of_rabbitmq(node, rabbitmq, vhost, connect):
 @pytest.mark.differs
 def test_a_filter_that_repeats_too_much_is_refused(node, vhost):
     path = f"queues/{vhost}?page=1&use_regex=true&name="
-    calls = r"((?=.){999})(\g<1>{999})\g<2>{999}x"
+    calls = r"(((?=.)){99})(\g<1>{99})\g<3>{99}x"
     for pattern in ["((?=.)){99999999999999}x", "((?=.)){99999999999999,}x", "((((?=.)){99}){99}){99}x", calls]:
         status, answer = node.api(f"/api/{path}{quote(pattern)}")
         assert status == 400, pattern

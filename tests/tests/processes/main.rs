@@ -31,7 +31,7 @@
 //! | `TICKETRAIL_TEST_SEED` | fixed, printed | a number | the seed of `keys`, `transactions` and `power_cuts` |
 //! | `TICKETRAIL_KEEP_DATA` | | `1` | keeps the nodes' folders and prints where they are |
 //! | `TICKETRAIL_BIN` | | path | tests this program instead of building one |
-#![allow(clippy::unwrap_used, missing_docs)]
+#![allow(clippy::unwrap_used, clippy::result_large_err, missing_docs)]
 
 mod alerts;
 mod archive;

@@ -75,7 +75,7 @@ pub(super) fn series(text: &str, rules: &str) -> Series {
         let is_asked_for = *asked_for
             .entry(name)
             .or_insert_with(|| rules.contains(name));
-        Some((series.to_owned(), value.parse().ok()?)).filter(|_| is_asked_for)
+        is_asked_for.then_some((series.to_owned(), value.parse().ok()?))
     };
     told.filter_map(read).collect()
 }
