@@ -8,7 +8,7 @@ use std::time::Duration;
 use ticketrail_proto::v1::*;
 use ticketrail_tests::cluster::checks::conserved;
 use ticketrail_tests::cluster::consumer::{body, settle};
-use ticketrail_tests::cluster::producer::{batch, item, publish};
+use ticketrail_tests::cluster::producer::{batch, item};
 use ticketrail_tests::cluster::streams::{EARLIEST, LATEST, offset};
 use ticketrail_tests::cluster::{Cluster, duration, secs, within};
 
@@ -219,8 +219,11 @@ impl Work<'_> {
     async fn send(&self, queue: &str, text: &str, properties: Properties) -> PublishResult {
         let mut item = item(&self.name(queue), text.to_owned());
         item.message.as_mut().unwrap().properties = Some(properties);
-        let mut stored = publish(&[self.cluster.on(1)], &batch(vec![item])).await;
-        stored.results.remove(0)
+        // One call, since the retry of a slow one would be answered as a duplicate.
+        let request = within(secs(30), batch(vec![item]));
+        let mut publisher = self.cluster.on(1).publisher;
+        let stored = publisher.publish(request).await.unwrap();
+        stored.into_inner().results.remove(0)
     }
 
     async fn is_duplicate(&self, queue: &str, id: &str) -> bool {
