@@ -130,7 +130,8 @@ def gives_up(probability: float) -> bool:
 
 
 def describe(error: Exception) -> str:
-    return f"{type(error).__name__}: {error}"[:200]
+    """Long enough to keep a node's reason, such as `DATA_LOSS`, behind a library's own words."""
+    return f"{type(error).__name__}: {error}"[:2000]
 
 
 def run(works: Sequence[Work], goes_on: Callable[[], bool], excused: tuple[type[Exception], ...]) -> None:
