@@ -52,6 +52,13 @@ def test_a_send_whose_answer_is_lost_is_stored_once(cluster, program, failover, 
     assert texts(program.drain(queue)) == ["first", "repeated", "last"]
 
 
+def test_a_send_timeout_ends_the_wait_for_a_node_whose_end_is_not_noticed(cluster, failover, relay, queue):
+    producer = failover([relay.port, cluster.leader().openwire_port], sendTimeout=200)
+    relay.drop_answers()
+    with relay, refused("JMSException", "RequestTimedOut"):
+        producer.send(queue, "unanswered")
+
+
 @pytest.mark.differs
 def test_a_refused_send_that_nobody_waits_for_takes_no_other_with_it(node, failover, queue):
     producer, later = failover([node.openwire_port], useAsyncSend=True), [*map(str, range(200))]
