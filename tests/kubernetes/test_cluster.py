@@ -42,6 +42,11 @@ def cluster():
     archive = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "archive"}, "spec": claim}
     apply(archive, stand_in("ServiceMonitor"), stand_in("PrometheusRule"))
     kubectl("wait", "--for=condition=Established", "crd", "--all")
+
+
+@pytest.fixture(autouse=True)
+def pods_and_logs():
+    """pytest shows these for a test that has failed."""
     yield
     print(kubectl("get", "pods,events", "--all-namespaces"))
     print(kubectl("logs", "--selector=!none", "--prefix", "--ignore-errors"))
@@ -106,6 +111,10 @@ def is_ready(pod):
 
 def pods():
     return get("pods", "--selector=app.kubernetes.io/component=node")["items"]
+
+
+def wait_until_a_pod_says(error):
+    wait_for(lambda: error in json.dumps([pod["status"] for pod in pods()]))
 
 
 @contextlib.contextmanager
@@ -193,7 +202,7 @@ def test_an_upgrade_keeps_all_secrets_and_a_majority():
 def test_wrong_settings_stop_one_pod_and_the_next_upgrade_repairs_it():
     with under_load("while-wrong"):
         helm("--set=config.no_such_setting=1", "--no-hooks")
-        wait_for(lambda: "no_such_setting" in json.dumps([pod["status"] for pod in pods()]))
+        wait_until_a_pod_says("no_such_setting")
         helm("--wait")
         wait_until_healthy()
 
@@ -208,10 +217,12 @@ def test_an_upgrade_that_would_stop_the_cluster_is_refused():
 
 def test_a_node_with_a_lost_volume_is_replaced():
     outside("cluster", "remove", "2")
-    VALUES["nodeIds"] = {"2": 12}
-    helm("--no-hooks")
     kubectl("delete", "pvc", "data-ticketrail-2", "--wait=false")
     kubectl("delete", "pod", "ticketrail-2")
+    # A person is slow enough for the pod to start on its new volume with the old id.
+    wait_until_a_pod_says("node 2 was removed from the cluster")
+    VALUES["nodeIds"] = {"2": 12}
+    helm("--no-hooks")
     wait_until_healthy()
     assert [node["node_id"] for node in status()["nodes"]] == [1, 3, 12]
 
