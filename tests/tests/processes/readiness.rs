@@ -147,8 +147,10 @@ async fn an_idle_node_that_hears_its_leader_and_cannot_reach_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_gets_heartbeats_and_misses_one_entry() {
-    // Heartbeats must be frequent, to get through between two connections that break.
-    let watched = Watched::start(Cluster::builder().links().default_elections()).await;
+    // Heartbeats must be frequent, to get through between two connections that break. On a busy machine, each one waits behind the
+    // large entry and is lost with it, so the node rightly reports that it hears no leader.
+    let builder = Cluster::builder().links().default_elections().alone();
+    let watched = Watched::start(builder).await;
     watched.links_to_victim(Behaviour {
         small_only: true,
         ..Behaviour::FINE
