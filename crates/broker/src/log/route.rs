@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, FutureExt};
 use ticketrail_core::NodeId;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::peer::{AskShardRequest, AskShardResponse};
@@ -23,7 +23,7 @@ use crate::runtime::in_flight::InFlight;
 const BATCH_COMMANDS_MAX: usize = 512;
 /// The maximum size of a batch in bytes, unless it holds a single larger command.
 const BATCH_BYTES_MAX: usize = 512 * 1024;
-/// The maximum number of batches in flight to the leader.
+/// The maximum number of batches in flight to the leader of one term.
 const IN_FLIGHT_MAX: usize = 8;
 
 /// Brings commands to the leader. Implemented by `server` over the peer connection, by the
@@ -123,6 +123,34 @@ impl Held {
     }
 }
 
+/// Batches that their leader has not answered.
+struct Unanswered {
+    /// Each yields the term of its batch.
+    batches: InFlight<u64>,
+    term: u64,
+    /// Only these count as in flight: a leader that has vanished answers nothing, and must not delay the next.
+    of_term: usize,
+}
+
+impl Unanswered {
+    fn is_full(&self) -> bool {
+        self.of_term >= IN_FLIGHT_MAX
+    }
+
+    fn push(&mut self, answered: impl Future<Output = ()> + Send + 'static) {
+        let term = self.term;
+        self.of_term += 1;
+        self.batches.push(answered.map(move |()| term));
+    }
+
+    /// Waits for an answer; `None`: no batch is unanswered. Cancel safe.
+    async fn next(&mut self) -> Option<()> {
+        let term = self.batches.next().await?;
+        self.of_term -= usize::from(term == self.term);
+        Some(())
+    }
+}
+
 /// Commands that go to the leader together.
 struct Batch {
     proposal: Proposal,
@@ -141,24 +169,27 @@ pub(crate) struct Route {
 impl Route {
     /// Runs until all senders are gone.
     pub(crate) async fn run(mut self, mut commands: mpsc::Receiver<Outgoing>) {
-        let mut links = InFlight::new();
+        let mut links = Unanswered {
+            batches: InFlight::new(),
+            term: 0,
+            of_term: 0,
+        };
         let mut held = Held::default();
-        let mut last_term = 0;
         loop {
             let Leadership { term, leader, .. } = *self.leadership.borrow_and_update();
-            if term != last_term {
-                last_term = term;
+            if term != links.term {
+                (links.term, links.of_term) = (term, 0);
                 held.wake();
             }
-            let waits = leader.is_none() || !held.waiting.is_empty();
-            let may_go = leader.is_some() && !held.next.is_empty() && links.len() < IN_FLIGHT_MAX;
+            let waits = leader.is_none() || !held.waiting.is_empty() || links.is_full();
+            let may_go = leader.is_some() && !held.next.is_empty() && !links.is_full();
             tokio::select! {
                 biased;
                 Some(()) = links.next() => {
                     held.wake();
                     continue;
                 }
-                next = commands.recv(), if held.next.is_empty() && links.len() < IN_FLIGHT_MAX => {
+                next = commands.recv(), if held.next.is_empty() && !links.is_full() => {
                     match next {
                         Some(next) => held.next.push_back(next),
                         None => return,
@@ -407,6 +438,22 @@ mod tests {
         }
         route.settle().await;
         assert_eq!(link.0.load(Ordering::Relaxed), IN_FLIGHT_MAX);
+        route.running.abort();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unanswered_batches_of_an_old_leader_do_not_delay_the_next() {
+        let link = Arc::new(Silent::default());
+        let route = Started::over(Arc::clone(&link) as _);
+        let mut answers = Vec::new();
+        for _ in 0..3 * IN_FLIGHT_MAX {
+            answers.push(route.send(1).await);
+            route.settle().await;
+        }
+        assert_eq!(link.0.load(Ordering::Relaxed), IN_FLIGHT_MAX);
+        route.leads.send_modify(|leadership| leadership.term = 2);
+        route.settle().await;
+        assert_eq!(link.0.load(Ordering::Relaxed), IN_FLIGHT_MAX + 1);
         route.running.abort();
     }
 
