@@ -18,7 +18,8 @@ use ticketrail_proto::v1::{
 use ticketrail_tests::cluster::consumer::{open, range, receive, settle};
 use ticketrail_tests::cluster::producer::{batch, item, publish};
 use ticketrail_tests::cluster::{
-    Clients, Cluster, Consumer, Producer, Refused, millis, secs, until, within,
+    Builder, Clients, Cluster, Consumer, Producer, Refused, WORKER_THREADS_VARIABLE, millis, secs,
+    until, within,
 };
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, Semaphore, mpsc};
@@ -56,16 +57,19 @@ const HELD: usize = 20;
 
 /// How large a run is.
 struct Form {
+    /// Of each overload.
     seconds: u64,
+    rounds: usize,
     stuck: usize,
     idle: usize,
 }
 
 impl Form {
     fn of_environment() -> Self {
-        let seconds = number("TICKETRAIL_OVERLOAD_SECONDS", 20) as u64;
+        let seconds = number("TICKETRAIL_OVERLOAD_SECONDS", 4) as u64;
         Self {
             seconds,
+            rounds: if seconds < 60 { 8 } else { 1 },
             // The larger numbers need a `ulimit -n` of 20,000.
             stuck: if seconds < 60 { 100 } else { 1_000 },
             idle: if seconds < 60 { 300 } else { 10_000 },
@@ -111,7 +115,10 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
         "[limits]\nmemory_bytes_max = {MEMORY_BYTES_MAX}\nbody_bytes_max = 65536\n\
          batch_bytes_max = 262144\npublish_bytes_max = 5767168\n"
     );
-    let cluster = Cluster::builder().alone().config(&limits).start().await;
+    // With more threads than cores, a refusal would measure the kernel's run queue.
+    let one_thread = |builder: Builder, id| builder.environment(id, WORKER_THREADS_VARIABLE, 1);
+    let builder = (1..=3).fold(Cluster::builder(), one_thread);
+    let cluster = builder.alone().config(&limits).start().await;
     for queue in ["work", "held", "stuck"] {
         cluster.queue(queue).lease(secs(3)).create().await;
     }
@@ -142,29 +149,20 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
         tasks.spawn(call(clients, Arc::clone(&counts), ClientKind::Load));
     }
     sleep(secs(2)).await;
-    // Before and after: a shared machine is not as fast at all times.
+    // The phases take turns, since the speed of a shared machine drifts by more than the margin.
     let peak_time = secs(form.seconds.div_ceil(3));
-    let before = measure(&cluster, &counts, peak_time).await;
-    let mut excess = JoinSet::new();
-    for place in STREAMS..STREAMS * OVERLOAD {
-        excess.spawn(produce(node(&cluster, place), Arc::clone(&counts)));
+    let mut peaks = vec![measure("peak", &cluster, &counts, peak_time).await];
+    let mut overloads = Vec::new();
+    for _ in 0..form.rounds {
+        overloads.push(overload(&cluster, &counts, secs(form.seconds)).await);
+        peaks.push(measure("peak", &cluster, &counts, peak_time).await);
     }
-    for place in CALLERS..CALLERS * OVERLOAD {
-        let clients = node(&cluster, place);
-        excess.spawn(call(clients, Arc::clone(&counts), ClientKind::Load));
-    }
-    let probe = probe(&cluster, Arc::clone(&counts));
-    sleep(secs(1)).await;
-    let overload = measure(&cluster, &counts, secs(form.seconds)).await;
-    counts.overload_ends.store(true, Relaxed);
-    probe.join().expect("the probe ends");
-    excess.shutdown().await;
-    sleep(secs(1)).await;
-    let after = measure(&cluster, &counts, peak_time).await;
     counts.stop.store(true, Relaxed);
 
-    println!("peak before: {before:?}\noverload: {overload:?}\npeak after: {after:?}");
-    let peak_per_second = (before.confirmed_per_second + after.confirmed_per_second) / 2;
+    let peak = mean(&peaks, |peak| peak.confirmed_per_second);
+    let confirmed = mean(&overloads, |overload| overload.confirmed_per_second);
+    let called = mean(&overloads, |overload| overload.called_per_second);
+    println!("goodput: {} % of the peak", confirmed * 100 / peak);
     tell("by the load", &counts.refused).await;
     let probed_p99 = tell("by the probe", &counts.probed).await;
     println!(
@@ -175,9 +173,11 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
     let trouble = counts.trouble.lock().await;
     assert!(trouble.is_empty(), "{trouble:?}");
     assert!(counts.extended.load(Relaxed) > 0);
-    assert!(overload.confirmed_per_second * 100 >= peak_per_second * GOODPUT_PERCENT_MIN);
-    assert!(overload.resident_bytes_max <= MEMORY_BYTES_MAX / 10 * 11);
-    assert!(overload.called_per_second * 100 >= overload.confirmed_per_second * CALLS_PERCENT_MIN);
+    assert!(confirmed * 100 >= peak * GOODPUT_PERCENT_MIN);
+    for overload in overloads {
+        assert!(overload.resident_bytes_max <= MEMORY_BYTES_MAX / 10 * 11);
+    }
+    assert!(called * 100 >= confirmed * CALLS_PERCENT_MIN);
     assert!(probed_p99.expect("it was no overload") <= REFUSED_WITHIN);
     assert!(
         cluster
@@ -193,6 +193,36 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
     publish(&nodes, &producer.batch(vec![item("work", "after")])).await;
 }
 
+/// Measures the cluster under ten times the load, and returns when it is back at its peak.
+async fn overload(cluster: &Cluster, counts: &Arc<Counts>, time: Duration) -> Measured {
+    let mut excess = JoinSet::new();
+    for place in STREAMS..STREAMS * OVERLOAD {
+        excess.spawn(produce(node(cluster, place), Arc::clone(counts)));
+    }
+    for place in CALLERS..CALLERS * OVERLOAD {
+        let clients = node(cluster, place);
+        excess.spawn(call(clients, Arc::clone(counts), ClientKind::Load));
+    }
+    counts.overload_ends.store(false, Relaxed);
+    let probe = probe(cluster, Arc::clone(counts));
+    sleep(secs(1)).await;
+    let measured = measure("overload", cluster, counts, time).await;
+    counts.overload_ends.store(true, Relaxed);
+    probe.join().expect("the probe ends");
+    excess.shutdown().await;
+    // A backlog would take CPU from the next peak, and so lower the bar.
+    until("the consumers to catch up", time + secs(30), async || {
+        let ready = cluster.stats("work").await.ready;
+        (ready <= WINDOW as u64).then_some(()).ok_or(ready)
+    })
+    .await;
+    measured
+}
+
+fn mean(phases: &[Measured], figure: fn(&Measured) -> u64) -> u64 {
+    phases.iter().map(figure).sum::<u64>() / phases.len() as u64
+}
+
 #[derive(Debug)]
 #[allow(dead_code, reason = "printed")]
 struct Measured {
@@ -206,7 +236,7 @@ struct Measured {
     load_cpus: f64,
 }
 
-async fn measure(cluster: &Cluster, counts: &Counts, time: Duration) -> Measured {
+async fn measure(phase: &str, cluster: &Cluster, counts: &Counts, time: Duration) -> Measured {
     let began = Instant::now();
     let before = [&counts.confirmed, &counts.called, &counts.consumed].map(|n| n.load(Relaxed));
     let cpu_before = cluster.cpu_times();
@@ -225,14 +255,16 @@ async fn measure(cluster: &Cluster, counts: &Counts, time: Duration) -> Measured
     let took = began.elapsed().as_secs_f64();
     let cpu = cluster.cpu_times();
     let [nodes, load] = [0, 1].map(|at| cpu[at].saturating_sub(cpu_before[at]).as_secs_f64());
-    Measured {
+    let measured = Measured {
         nodes_cpu_us: nodes * 1e6 / confirmed as f64,
         load_cpus: load / took,
         confirmed_per_second: per_second(&counts.confirmed, before[0]),
         called_per_second: per_second(&counts.called, before[1]),
         consumed_per_second: per_second(&counts.consumed, before[2]),
         resident_bytes_max,
-    }
+    };
+    println!("{phase}: {measured:?}");
+    measured
 }
 
 /// Tells how long refusals took; gives what 99 of 100 did not exceed.
