@@ -1,5 +1,6 @@
 """ActiveMQ's Java client, in a JVM inside this process."""
 
+import atexit
 import contextlib
 import sys
 from collections.abc import Iterator, Sequence
@@ -32,6 +33,21 @@ sys.setswitchinterval(1)
 jpype.startJVM(*JVM_OPTIONS, classpath=jars(*SPRING), convertStrings=True, interrupt=False)
 java, javax, activemq = (jpype.JPackage(name) for name in ("java", "javax", "org.apache.activemq"))
 JMSException = javax.jms.JMSException
+
+
+@atexit.register
+def _stop_releasing_python_objects() -> None:
+    """JPype's thread for that aborts the process if it wakes while Python shuts down.
+
+    Its `stop` is no remedy: it also frees the listeners that Java's threads still call.
+    """
+    queue = jpype.JClass("org.jpype.ref.JPypeReferenceQueue").getInstance()
+    is_stopped, thread = (queue.getClass().getDeclaredField(name) for name in ("isStopped", "queueThread"))
+    for field in (is_stopped, thread):
+        field.setAccessible(True)
+    is_stopped.setBoolean(queue, True)
+    thread.get(queue).interrupt()
+    thread.get(queue).join()
 
 
 def to_queue(name: str) -> Any:
