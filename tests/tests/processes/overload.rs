@@ -57,7 +57,7 @@ const HELD: usize = 20;
 
 /// How large a run is.
 struct Form {
-    /// Of each overload.
+    /// How long each overload is measured.
     seconds: u64,
     rounds: usize,
     stuck: usize,
@@ -65,11 +65,12 @@ struct Form {
 }
 
 impl Form {
-    fn of_environment() -> Self {
-        let seconds = number("TICKETRAIL_OVERLOAD_SECONDS", 4) as u64;
+    /// `TICKETRAIL_OVERLOAD_SECONDS` replaces the seconds, and from 60 on chooses the long form.
+    fn new(rounds: usize, seconds: usize) -> Self {
+        let seconds = number("TICKETRAIL_OVERLOAD_SECONDS", seconds) as u64;
         Self {
             seconds,
-            rounds: if seconds < 60 { 8 } else { 1 },
+            rounds: if seconds < 60 { rounds } else { 1 },
             // The larger numbers need a `ulimit -n` of 20,000.
             stuck: if seconds < 60 { 100 } else { 1_000 },
             idle: if seconds < 60 { 300 } else { 10_000 },
@@ -109,15 +110,33 @@ impl Counts {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs release nodes and a quiet machine"]
-async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
-    let form = Form::of_environment();
+async fn ten_times_the_load_is_refused_at_once_and_the_goodput_holds() {
+    // With more threads than cores, a refusal would measure the kernel's run queue.
+    let one_thread = |builder: Builder, id| builder.environment(id, WORKER_THREADS_VARIABLE, 1);
+    let builder = (1..=3).fold(Cluster::builder(), one_thread);
+    let speed = survive_overloads(builder, Form::new(6, 10)).await;
+    assert!(speed.goodput_percent >= GOODPUT_PERCENT_MIN);
+    assert!(speed.refusal_p99 <= REFUSED_WITHIN);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs release nodes and a quiet machine"]
+async fn memory_and_leases_survive_ten_times_the_load_with_both_schedulers() {
+    survive_overloads(Cluster::builder(), Form::new(1, 20)).await;
+}
+
+struct Speed {
+    /// Confirms and deliveries under overload, against those at the peak.
+    goodput_percent: u64,
+    refusal_p99: Duration,
+}
+
+/// Checks what holds at any speed: memory, leases, the share of unary calls, and that no client gets an error.
+async fn survive_overloads(builder: Builder, form: Form) -> Speed {
     let limits = format!(
         "[limits]\nmemory_bytes_max = {MEMORY_BYTES_MAX}\nbody_bytes_max = 65536\n\
          batch_bytes_max = 262144\npublish_bytes_max = 5767168\n"
     );
-    // With more threads than cores, a refusal would measure the kernel's run queue.
-    let one_thread = |builder: Builder, id| builder.environment(id, WORKER_THREADS_VARIABLE, 1);
-    let builder = (1..=3).fold(Cluster::builder(), one_thread);
     let cluster = builder.alone().config(&limits).start().await;
     for queue in ["work", "held", "stuck"] {
         cluster.queue(queue).lease(secs(3)).create().await;
@@ -159,10 +178,12 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
     }
     counts.stop.store(true, Relaxed);
 
-    let peak = mean(&peaks, |peak| peak.confirmed_per_second);
+    // Confirms alone would rise whenever the consumers fall behind.
+    let goodput = |phase: &Measured| phase.confirmed_per_second + phase.consumed_per_second;
+    let goodput_percent = mean(&overloads, goodput) * 100 / mean(&peaks, goodput);
     let confirmed = mean(&overloads, |overload| overload.confirmed_per_second);
     let called = mean(&overloads, |overload| overload.called_per_second);
-    println!("goodput: {} % of the peak", confirmed * 100 / peak);
+    println!("goodput: {goodput_percent} % of the peak");
     tell("by the load", &counts.refused).await;
     let probed_p99 = tell("by the probe", &counts.probed).await;
     println!(
@@ -173,12 +194,10 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
     let trouble = counts.trouble.lock().await;
     assert!(trouble.is_empty(), "{trouble:?}");
     assert!(counts.extended.load(Relaxed) > 0);
-    assert!(confirmed * 100 >= peak * GOODPUT_PERCENT_MIN);
     for overload in overloads {
         assert!(overload.resident_bytes_max <= MEMORY_BYTES_MAX / 10 * 11);
     }
     assert!(called * 100 >= confirmed * CALLS_PERCENT_MIN);
-    assert!(probed_p99.expect("it was no overload") <= REFUSED_WITHIN);
     assert!(
         cluster
             .ids()
@@ -191,6 +210,10 @@ async fn ten_times_the_load_is_refused_at_once_and_nothing_tips_over() {
     let nodes = [cluster.on(1)];
     let mut producer = Producer::open(&cluster, "").await;
     publish(&nodes, &producer.batch(vec![item("work", "after")])).await;
+    Speed {
+        goodput_percent,
+        refusal_p99: probed_p99.expect("it was no overload"),
+    }
 }
 
 /// Measures the cluster under ten times the load, and returns when it is back at its peak.
