@@ -1,7 +1,9 @@
 //! The node's one server of HTTP/1.1, for every port that speaks it.
 
 use std::convert::Infallible;
+use std::error::Error as _;
 use std::future::{poll_fn, ready};
+use std::io::{self, ErrorKind};
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
@@ -17,7 +19,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use ticketrail_broker::{Admission, Budget, Share, WhenWoken};
 use ticketrail_core::shard::ShardId;
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -49,8 +51,10 @@ pub trait Handler: Send + Sync {
 pub enum NoBody {
     /// It exceeds its bound.
     TooLarge,
-    /// It is malformed, or its connection broke.
+    /// It is malformed, or shorter than announced.
     Unreadable(String),
+    /// Its connection ended, for example with the node. The client may still get the answer, and must know to retry.
+    Interrupted(Problem),
     /// It did not arrive in time.
     Late(Problem),
 }
@@ -239,7 +243,7 @@ async fn buffer(
         let Some(frame) = next.await.map_err(|()| NoBody::Late(stalled(&stall)))? else {
             return Ok((bytes.freeze(), share));
         };
-        let frame = frame.map_err(|error| NoBody::Unreadable(error.to_string()))?;
+        let frame = frame.map_err(|error| unread(&error))?;
         let data = frame.into_data().unwrap_or_default();
         let total = bytes.len() + data.len();
         if total > length {
@@ -251,6 +255,19 @@ async fn buffer(
         }
         stall.note_progress(data.len());
         bytes.extend_from_slice(&data);
+    }
+}
+
+fn unread(error: &hyper::Error) -> NoBody {
+    let cause = error.source().and_then(|it| it.downcast_ref::<io::Error>());
+    match cause.map(io::Error::kind) {
+        Some(ErrorKind::InvalidData | ErrorKind::InvalidInput | ErrorKind::UnexpectedEof) => {
+            NoBody::Unreadable(error.to_string())
+        }
+        _ => {
+            let message = "the connection ended before the request had arrived; send it again";
+            NoBody::Interrupted(Problem::new(Reason::NotProposed, message))
+        }
     }
 }
 

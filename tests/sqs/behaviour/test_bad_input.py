@@ -243,3 +243,14 @@ def test_half_a_request_is_not_executed(http):
     http.sock.shutdown(socket.SHUT_WR)
     with contextlib.suppress(ConnectionError):
         assert http.answer().status == 400
+
+
+def test_a_request_that_the_node_cuts_off_gets_an_error_that_sdks_retry(cluster, http):
+    assert http.form({"Action": "ListQueues"}).status == 200
+    headers = {"Content-Type": aws.FORM_TYPE, "Content-Length": "1", "Expect": "100-continue"}
+    http.request("POST", "/", b"", headers)
+    # The node now waits for the body.
+    assert http.sock.recv(100, socket.MSG_PEEK).startswith(b"HTTP/1.1 100")
+    cluster.cli("cluster", "disconnect", "{}:{}".format(*http.sock.getsockname()))
+    answer = http.answer()
+    assert (answer.status, answer.xml("Error/Code")) == (503, "ServiceUnavailable")

@@ -190,7 +190,7 @@ fn no_body(why: NoBody, bytes_max: usize) -> Problem {
     match why {
         NoBody::TooLarge => Problem::invalid_field("body", format!("at most {bytes_max} bytes")),
         NoBody::Unreadable(why) => Problem::invalid_field("body", format!("readable: {why}")),
-        NoBody::Late(problem) => problem,
+        NoBody::Interrupted(problem) | NoBody::Late(problem) => problem,
     }
 }
 

@@ -400,6 +400,6 @@ fn no_body(why: NoBody) -> crate::error::Failure {
             "a description may have {ADMIN_BODY_BYTES_MAX} bytes"
         )),
         NoBody::Unreadable(why) => INVALID.because(why),
-        NoBody::Late(problem) => problem.into(),
+        NoBody::Interrupted(problem) | NoBody::Late(problem) => problem.into(),
     }
 }

@@ -251,6 +251,7 @@ fn no_body(why: NoBody) -> Error {
         NoBody::Unreadable(why) => {
             Error::invalid(format!("The body of the request cannot be read: {why}."))
         }
+        NoBody::Interrupted(problem) => problem.into(),
         NoBody::Late(problem) => Error::new(Kind::REQUEST_TIMEOUT, problem.message()),
     }
 }
