@@ -75,7 +75,7 @@ def send_to(sent: dict[str, int], mode: int, _: Client, __: Node) -> None:
                     for item in batch:
                         program.send(jms.to_queue(queue), history.body(item["value"]))
                     if mode == TRANSACTED:
-                        program.session.commit()
+                        program.commit()
                 sent[queue] += len(batch)
 
 
@@ -97,7 +97,7 @@ def consume(words: list[str], _: Client, __: Node) -> None:
                 with client.call(history.publish(items, ack) if items else history.settle(ack)):
                     for item in items:
                         program.send(jms.to_queue(item["queue"]), history.body(item["value"]))
-                    program.session.commit()
+                    program.commit()
             else:
                 # After a failover, the library drops the acks of what the earlier connection delivered.
                 client.record(now(), history.settle(ack), "info", "unconfirmed")

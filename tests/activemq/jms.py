@@ -93,8 +93,12 @@ class Program(contextlib.AbstractContextManager["Program"]):
             self.producer = self.session.createProducer(None)
             unless_started.pop_all()
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        has_failed = self.connection.isTransportFailed()
         self.close()
+        # When `failover:` gives up, another thread of the library empties the session, even during a call.
+        if has_failed and isinstance(error, java.lang.NullPointerException):
+            raise JMSException(f"the connection has failed: {error}")
 
     def close(self) -> None:
         with contextlib.suppress(JMSException):
@@ -117,6 +121,12 @@ class Program(contextlib.AbstractContextManager["Program"]):
     def send(self, to: Any, *bodies: str, **properties: object) -> None:
         for body in bodies:
             self.producer.send(to, self.text(body, **properties))
+
+    def commit(self) -> None:
+        """When `failover:` gives up, the library rolls back. Its `commit` may then find nothing to do, and succeed."""
+        self.session.commit()
+        if self.connection.isTransportFailed():
+            raise JMSException("the connection has failed, so the outcome of the commit is unknown")
 
     def consumer(self, of: Any, selector: str | None = None) -> Any:
         return self.session.createConsumer(of, selector, False)
