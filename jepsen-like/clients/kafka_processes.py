@@ -69,7 +69,7 @@ class Program:
         self.client.unexpected(f"{self._log.stem}: {reason}")
 
     def on_end(self) -> None:
-        if not self.is_ending or self.process.wait() not in (0, -signal.SIGKILL):
+        if not self.is_ending or self.process.wait() not in (0, -signal.SIGKILL, -signal.SIGALRM):
             self.on_error(f"it has failed, see {self._log}")
 
     def _listen(self) -> None:

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import signal
 import sys
 import threading
 from collections.abc import Iterator
@@ -42,9 +43,12 @@ def exit_if_stuck(call: str, *last_words: str) -> Iterator[None]:
         os._exit(0)
 
     (watchdog := threading.Timer(STUCK_AFTER_S, end)).start()
+    # No thread of Python runs if the call hangs with the GIL. The kernel then ends the process.
+    signal.alarm(STUCK_AFTER_S + 5)
     try:
         yield
     finally:
+        signal.alarm(0)
         watchdog.cancel()
 
 
