@@ -1,8 +1,9 @@
-//! What a backlog costs in the state machine: bytes per message by a counting allocator, held to a bound
-//! each, and CPU time per message; then what it costs to write the state as rows, to read it back and to
-//! purge the queue. `TICKETRAIL_BACKLOG_MESSAGES=10000000 cargo test --release -p ticketrail-core-tests --test
-//! backlog -- --nocapture` is the long form. `TICKETRAIL_KEPT_MESSAGES` sets another number for streams, and
-//! `TICKETRAIL_PAGED_MESSAGES` for a stream whose index is in pages.
+//! What the state machine's contents cost: backlogs, streams, idle groups, results and schedules. A counting allocator
+//! measures the bytes, which have a bound each. CPU time is printed, also for writing, reading and purging the state.
+//!
+//! `TICKETRAIL_BACKLOG_MESSAGES=10000000 cargo test --release -p ticketrail-core-tests --test backlog -- --nocapture`
+//! is the long form. `TICKETRAIL_KEPT_MESSAGES` sets another number for streams, and `TICKETRAIL_PAGED_MESSAGES` for a
+//! stream whose index is in pages.
 #![allow(clippy::unwrap_used)]
 
 use std::alloc::{GlobalAlloc, Layout, System};

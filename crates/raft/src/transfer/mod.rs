@@ -13,8 +13,6 @@
 //! finds either its old state or a complete newer snapshot (see `restore`). The new bodies are not read before the install,
 //! since they lack messages that are still live in the old state.
 
-#[cfg(test)]
-mod crash_points;
 mod fetch;
 mod offer;
 mod own_bodies;
@@ -24,6 +22,8 @@ mod remote;
 mod serving;
 mod source;
 mod space;
+#[cfg(test)]
+mod tests;
 mod throttle;
 
 use std::collections::BTreeMap;

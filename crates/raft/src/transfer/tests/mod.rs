@@ -1,6 +1,8 @@
-//! A node that lags fetches and installs a snapshot on simulated disks, and loses power at each of their operations.
+//! A leader, and a lagging node on simulated disks that fetches and installs its snapshot.
 
-use std::collections::BTreeSet;
+mod crash_points;
+mod own_bodies;
+
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,7 +16,6 @@ use ticketrail_core::command::{
     ArchiveStep, Bootstrap, ChangeArchive, CreateQueue, DeleteQueue, Publish, PublishRun, SetPack,
     SetVersion, Timing,
 };
-use ticketrail_core::version::RELEASE_0_4_0;
 use ticketrail_core::{
     BootId, Command, LiveRun, NodeId, PageCursor, QueueKind, QueueSettings, STATE_VERSION, Stamps,
     State, SurveyCursor, UserId, limits,
@@ -25,14 +26,13 @@ use ticketrail_proto::peer::{
 use ticketrail_proto::stored::{
     StoredCommand, decode_entry, encode_entry, encode_message, encode_page, keep_bodies,
 };
-use ticketrail_storage::sim::{SimDisk, StopPoint};
+use ticketrail_storage::sim::SimDisk;
 use ticketrail_storage::{
     CheckpointError, CheckpointStore, Disk, Identity, Log, LogConfig, LogWriter, MemoryCheckpoint,
     Record, identity,
 };
 use tokio::sync::Notify;
 
-use super::remote::Opened;
 use super::serving::crc_of;
 use super::{FetchError, Fetcher};
 use crate::checkpoint::restore::{CheckpointOpener, restore};
@@ -66,160 +66,6 @@ const EVENT: u64 = 6;
 const PAGE: u64 = 7;
 /// An entry with a live message of a work queue.
 const JOB: u64 = 10;
-
-#[tokio::test]
-async fn a_crash_at_any_step_of_an_install_loses_no_body() {
-    let leader = Leader::new(STATE_VERSION, APPLIED);
-    // How many crashes left the old state, and how many the new one.
-    let mut found = [0, 0];
-    // The uncommitted entries end before the snapshot does, or after it.
-    for last in [SNAPSHOT - 10, SNAPSHOT + 10] {
-        let before = Disks::of_lagging_node(STATE_VERSION, last);
-        let points: [fn(u64) -> StopPoint; 2] = [StopPoint::Before, StopPoint::After];
-        for (of_log, point) in points.into_iter().flat_map(|at| [(true, at), (false, at)]) {
-            for step in 0..u64::MAX {
-                let disks = before.fork();
-                let mut node = Node::start(&disks);
-                let disk = if of_log { &disks.log } else { &disks.snapshots };
-                disk.stop_at(point(disk.ops() + step));
-                let done = node.catch_up(&leader).await;
-                drop(node);
-                if !disk.stopped() {
-                    assert!(!done.unwrap(), "it has fetched everything");
-                    break;
-                }
-                for seed in [None, Some(step), Some(step + 1_001)] {
-                    println!(
-                        "log to {last}, {:?} of the log: {of_log}, {seed:?}",
-                        point(step)
-                    );
-                    let is_installed = recover(&disks.fork(), seed, &leader).await;
-                    found[usize::from(is_installed)] += 1;
-                }
-            }
-        }
-    }
-    assert!(found.iter().all(|crashes| *crashes > 100), "{found:?}");
-}
-
-/// Starts the node after a crash, and lets it catch up. Returns whether the start found the snapshot's state.
-async fn recover(disks: &Disks, seed: Option<u64>, leader: &Arc<Leader>) -> bool {
-    disks.crash(seed);
-    // The power goes again before this start's purge is durable.
-    Node::start(disks).check(leader);
-    disks.crash(Some(seed.unwrap_or(0) + 1));
-    let mut node = Node::start(disks);
-    node.check(leader);
-    let is_installed = node.applied() >= SNAPSHOT;
-    match is_installed {
-        true => node.go_on(leader),
-        false => assert!(!node.catch_up(leader).await.unwrap()),
-    }
-    node.check(leader);
-    let dead = node.log.read_body(PURGED + 1);
-    assert!(dead.is_err(), "a segment of dead bodies stays");
-    drop(node);
-    disks.crash(Some(0));
-    let node = Node::start(disks);
-    assert_eq!(node.applied(), NEXT);
-    node.check(leader);
-    is_installed
-}
-
-#[tokio::test]
-async fn a_node_fetches_everything_if_it_cannot_rely_on_its_own_bodies() {
-    type Harm = fn(&Disks, &Log);
-    let nothing: Harm = |_, _| {};
-    let lose_a_file: Harm = |_, log| {
-        let first = log.body_segments()[0].id;
-        log.remove_body_segments(&[first]).unwrap();
-    };
-    let flip_a_bit: Harm = |disks, _| {
-        let names = disks.log.list().unwrap();
-        let first = names.iter().find(|name| name.starts_with("body-"));
-        assert!(disks.log.flip(first.unwrap(), 600, 1));
-    };
-    let leave_out_a_message: Harm = |_, log| empty_entry(log, JOB);
-    for (why, version, agreed, harm) in [
-        ("a lost file", STATE_VERSION, APPLIED, lose_a_file),
-        ("damage", STATE_VERSION, APPLIED, flip_a_bit),
-        (
-            "a lost message",
-            STATE_VERSION,
-            APPLIED,
-            leave_out_a_message,
-        ),
-        ("a forked log", STATE_VERSION, APPLIED - 10, nothing),
-        ("a possible downgrade", RELEASE_0_4_0, APPLIED, nothing),
-    ] {
-        let leader = Leader::new(version, agreed);
-        let disks = Disks::of_lagging_node(version, SNAPSHOT - 10);
-        let mut node = Node::start(&disks);
-        harm(&disks, &node.log);
-        assert!(node.catch_up(&leader).await.unwrap(), "{why}");
-        node.check(&leader);
-        drop(node);
-        disks.crash(Some(1));
-        Node::start(&disks).check(&leader);
-    }
-}
-
-#[tokio::test]
-async fn a_node_checks_the_bodies_that_it_would_not_read_from_the_archive() {
-    let leader = Leader::with_log(archived_history(APPLIED, NEXT), Membership::default());
-    let before = Disks::with_log(archived_history(APPLIED, APPLIED));
-    for (lost, is_offloaded, fetches_all) in [
-        (EVENT, true, false),
-        (JOB, true, false),
-        (PAGE, true, true),
-        // Its message is dead.
-        (PURGED, false, false),
-        (JOB, false, true),
-        (PAGE, false, true),
-    ] {
-        let mut node = Node::start(&before.fork());
-        if is_offloaded {
-            node.files.offloaded.mark(ARCHIVE).unwrap();
-        }
-        empty_entry(&node.log, lost);
-        let has_fetched_all = node.catch_up(&leader).await.unwrap();
-        assert_eq!(
-            has_fetched_all, fetches_all,
-            "entry {lost}, offloaded: {is_offloaded}"
-        );
-    }
-}
-
-#[tokio::test]
-async fn a_learner_keeps_no_archived_body_of_a_forked_log() {
-    let members = Membership::new_with_defaults(vec![BTreeSet::from([LEADER.0])], [NODE.0]);
-    let leader = Leader::with_log(archived_history(APPLIED - 10, NEXT), members);
-    let mut node = Node::start(&Disks::with_log(archived_history(APPLIED, APPLIED)));
-    node.files.offloaded.mark(ARCHIVE).unwrap();
-    node.catch_up(&leader).await.unwrap();
-    let read = node.log.read_body(APPLIED).unwrap();
-    assert_eq!(read, leader.entry(APPLIED).payload);
-}
-
-#[tokio::test]
-async fn a_long_check_keeps_the_snapshot_open_and_delays_no_stop() {
-    let leader = Leader::new(STATE_VERSION, APPLIED);
-    let node = Node::start(&Disks::of_lagging_node(STATE_VERSION, APPLIED));
-    let fetcher = node.fetcher(&leader);
-    let opened = Opened {
-        from: LEADER,
-        snapshot: peer::OpenedSnapshot::default(),
-    };
-    // The check never ends. The node stops once the leader has heard from it.
-    let check = async {
-        leader.was_read.notified().await;
-        fetcher.stop.store(true, Ordering::Release);
-        std::future::pending::<()>().await;
-    };
-    let waiting = fetcher.keeping_open::<NodeRuntime, _>(&opened, check);
-    let ended = tokio::time::timeout(Duration::from_secs(60), waiting).await;
-    assert!(matches!(ended, Ok(Err(FetchError::Stopped))), "{ended:?}");
-}
 
 /// The entries 1 to `last`. Those after `agreed` are of term 2, and have other messages than in term 1.
 fn history(version: u32, agreed: u64, last: u64) -> Vec<Record> {
