@@ -89,7 +89,8 @@ def hold_a_session(queue: str, counters: Counters, client: Client, node: Node) -
     """A worker may ask for a session that another has, outlast its lock, or leave with a message in hand."""
     wanted = str(random.choice(SESSIONS)) if tester.fails(0.3) else NEXT_AVAILABLE_SESSION
     # Without a prefetch, the SDK returns a message that arrives between two receives, and may keep the next one.
-    options = {"session_id": wanted, "max_wait_time": 1, "prefetch_count": 10}
+    # Its keep-alive thread reads beside a receive, and can swap two messages and give both the same lock token.
+    options = {"session_id": wanted, "max_wait_time": 1, "prefetch_count": 10, "keep_alive": 0}
     with connect(node) as bus, bus.get_queue_receiver(queue, **options) as receiver:
         counter = counters.read(client, receiver.session)
         while True:
