@@ -2,13 +2,15 @@
 //! say nothing: what is taken is taken as fast as before, what is refused is refused at once, memory
 //! stays in its bounds, and a lease that is extended in time lives.
 
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use bytes::{BufMut as _, Bytes};
+use http::uri::PathAndQuery;
+use prost::{EncodeError, Message as _};
+use ticketrail_proto::unary::{AnyCodec, Encode, Outgoing, Unary as _};
 use ticketrail_proto::v1::consume_response::Frame as FromConsumer;
 use ticketrail_proto::v1::publish_stream_request::Frame as ToPublisher;
 use ticketrail_proto::v1::publish_stream_response::Frame as FromPublisher;
@@ -25,9 +27,11 @@ use ticketrail_tests::cluster::{
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
+use tonic::client::Grpc;
+use tonic::codec::EncodeBuf;
 
 use crate::number;
 
@@ -62,19 +66,19 @@ const HELD: usize = 20;
 struct Form {
     /// How long each overload is measured.
     seconds: u64,
-    /// The same load varies by 20 % between phases. So rounds are added while their mean goodput is too low.
-    rounds: RangeInclusive<usize>,
+    /// The same load varies by 20 % between phases, so the goodput is the mean of many.
+    rounds: usize,
     stuck: usize,
     idle: usize,
 }
 
 impl Form {
     /// `TICKETRAIL_OVERLOAD_SECONDS` replaces the seconds, and from 60 on chooses the long form.
-    fn new(rounds: RangeInclusive<usize>, seconds: usize) -> Self {
+    fn new(rounds: usize, seconds: usize) -> Self {
         let seconds = number("TICKETRAIL_OVERLOAD_SECONDS", seconds) as u64;
         Self {
             seconds,
-            rounds: if seconds < 60 { rounds } else { 1..=1 },
+            rounds: if seconds < 60 { rounds } else { 1 },
             // The larger numbers need a `ulimit -n` of 20,000.
             stuck: if seconds < 60 { 100 } else { 1_000 },
             idle: if seconds < 60 { 300 } else { 10_000 },
@@ -95,7 +99,7 @@ struct Counts {
     /// What a client saw that is not part of it.
     probed: Mutex<Vec<Duration>>,
     trouble: Mutex<Vec<String>>,
-    /// The probes stop asking.
+    /// The excess load and the probes stop sending.
     overload_ends: AtomicBool,
     stop: AtomicBool,
 }
@@ -103,6 +107,10 @@ struct Counts {
 impl Counts {
     fn stopped(&self) -> bool {
         self.stop.load(Relaxed)
+    }
+
+    fn goes_on(&self, kind: ClientKind) -> bool {
+        !self.stopped() && (matches!(kind, ClientKind::Base) || !self.overload_ends.load(Relaxed))
     }
 
     async fn trouble(&self, what: String) {
@@ -118,7 +126,7 @@ async fn ten_times_the_load_is_refused_at_once_and_the_goodput_holds() {
     // With more threads than cores, a refusal would measure the kernel's run queue.
     let one_thread = |builder: Builder, id| builder.environment(id, WORKER_THREADS_VARIABLE, 1);
     let builder = (1..=3).fold(Cluster::builder(), one_thread);
-    let speed = survive_overloads(builder, Form::new(6..=24, 10)).await;
+    let speed = survive_overloads(builder, Form::new(24, 6)).await;
     assert!(speed.goodput_percent >= GOODPUT_PERCENT_MIN);
     assert!(speed.refusal_p99 <= REFUSED_WITHIN);
 }
@@ -126,7 +134,7 @@ async fn ten_times_the_load_is_refused_at_once_and_the_goodput_holds() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs release nodes and a quiet machine"]
 async fn memory_and_leases_survive_ten_times_the_load_with_both_schedulers() {
-    survive_overloads(Cluster::builder(), Form::new(1..=1, 20)).await;
+    survive_overloads(Cluster::builder(), Form::new(1, 20)).await;
 }
 
 struct Speed {
@@ -165,25 +173,21 @@ async fn survive_overloads(builder: Builder, form: Form) -> Speed {
         tasks.spawn(consume(node(&cluster, place + 1), Arc::clone(&counts)));
     }
     for place in 0..STREAMS {
-        tasks.spawn(produce(node(&cluster, place), Arc::clone(&counts)));
+        let clients = node(&cluster, place);
+        tasks.spawn(produce(clients, Arc::clone(&counts), ClientKind::Base));
     }
     for place in 0..CALLERS {
         let clients = node(&cluster, place);
-        tasks.spawn(call(clients, Arc::clone(&counts), ClientKind::Load));
+        tasks.spawn(call(clients, Arc::clone(&counts), ClientKind::Base));
     }
     sleep(secs(2)).await;
     // The phases take turns, since the speed of a shared machine drifts by more than the margin.
     let peak_time = secs(form.seconds.div_ceil(3));
     let mut peaks = vec![measure("peak", &cluster, &counts, peak_time).await];
     let mut overloads = Vec::new();
-    for round in 1..=*form.rounds.end() {
+    for _ in 0..form.rounds {
         overloads.push(overload(&cluster, &counts, secs(form.seconds)).await);
         peaks.push(measure("peak", &cluster, &counts, peak_time).await);
-        if form.rounds.contains(&round)
-            && goodput_percent(&overloads, &peaks) >= GOODPUT_PERCENT_MIN
-        {
-            break;
-        }
     }
     counts.stop.store(true, Relaxed);
 
@@ -225,29 +229,31 @@ async fn survive_overloads(builder: Builder, form: Form) -> Speed {
 
 /// Measures the cluster under ten times the load, and returns when it is back at its peak.
 async fn overload(cluster: &Cluster, counts: &Arc<Counts>, time: Duration) -> Measured {
+    counts.overload_ends.store(false, Relaxed);
     let mut excess = JoinSet::new();
     for place in STREAMS..STREAMS * OVERLOAD {
-        excess.spawn(produce(node(cluster, place), Arc::clone(counts)));
+        let clients = node(cluster, place);
+        excess.spawn(produce(clients, Arc::clone(counts), ClientKind::Excess));
     }
     for place in CALLERS..CALLERS * OVERLOAD {
         let clients = node(cluster, place);
-        excess.spawn(call(clients, Arc::clone(counts), ClientKind::Load));
+        excess.spawn(call(clients, Arc::clone(counts), ClientKind::Excess));
     }
-    counts.overload_ends.store(false, Relaxed);
     let probe = probe(cluster, Arc::clone(counts));
     sleep(WARM_UP).await;
     let measured = measure("overload", cluster, counts, time).await;
     counts.overload_ends.store(true, Relaxed);
     probe.join().expect("the probe ends");
-    excess.shutdown().await;
+    // Each of them ends with its last confirm, so the nodes have nothing left to store for it.
+    timeout(secs(60), excess.join_all())
+        .await
+        .expect("the excess load is confirmed");
     // A backlog would take CPU from the next peak, and so lower the bar.
     until("the consumers to catch up", time + secs(30), async || {
         let ready = cluster.stats("work").await.ready;
         (ready <= WINDOW as u64).then_some(()).ok_or(ready)
     })
     .await;
-    // The nodes still store what the ended streams had sent, so the peak needs its warm-up too.
-    sleep(WARM_UP).await;
     measured
 }
 
@@ -419,7 +425,7 @@ fn body() -> Bytes {
     Bytes::from(vec![b'x'; BODY_BYTES])
 }
 
-async fn produce(mut clients: Clients, counts: Arc<Counts>) {
+async fn produce(mut clients: Clients, counts: Arc<Counts>, kind: ClientKind) {
     let (frames, requests) = mpsc::channel(4);
     let publish_frame = |frame| PublishStreamRequest { frame: Some(frame) };
     let open = publish_frame(ToPublisher::Open(PublishOpen::default()));
@@ -444,7 +450,7 @@ async fn produce(mut clients: Clients, counts: Arc<Counts>) {
                 items,
             };
             first_sequence += FRAME_MESSAGES as u64;
-            if counting.stopped()
+            if !counting.goes_on(kind)
                 || frames
                     .send(publish_frame(ToPublisher::Batch(batch)))
                     .await
@@ -482,14 +488,22 @@ async fn produce(mut clients: Clients, counts: Arc<Counts>) {
     sender.abort();
 }
 
-fn called() -> PublishRequest {
-    batch(vec![item("work", body()); FRAME_MESSAGES])
+/// A request that is encoded once. Otherwise each refused call would take CPU from the nodes, on the same machine.
+struct Encoded(Vec<u8>);
+
+impl Encode for Encoded {
+    fn encode_into(&self, buffer: &mut EncodeBuf<'_>) -> Result<(), EncodeError> {
+        buffer.put_slice(&self.0);
+        Ok(())
+    }
 }
 
 #[derive(Clone, Copy)]
 enum ClientKind {
-    /// Waits as it is told.
-    Load,
+    /// Runs all the time, and waits as it is told.
+    Base,
+    /// The same during an overload.
+    Excess,
     /// Asks again a moment after each refusal, whatever it is told.
     Probe,
 }
@@ -497,23 +511,22 @@ enum ClientKind {
 impl ClientKind {
     fn refused(self, counts: &Counts) -> &Mutex<Vec<Duration>> {
         match self {
-            Self::Load => &counts.refused,
+            Self::Base | Self::Excess => &counts.refused,
             Self::Probe => &counts.probed,
         }
     }
 }
 
-/// Calls on and on; a probe while there is overload.
-async fn call(mut clients: Clients, counts: Arc<Counts>, caller: ClientKind) {
-    let request = called();
-    let is_probe = matches!(caller, ClientKind::Probe);
-    while !is_probe || !counts.overload_ends.load(Relaxed) {
+async fn call(clients: Clients, counts: Arc<Counts>, caller: ClientKind) {
+    let request = batch(vec![item("work", body()); FRAME_MESSAGES]);
+    let request: Outgoing = Arc::new(Encoded(request.encode_to_vec()));
+    let mut grpc = Grpc::new(clients.channel);
+    while counts.goes_on(caller) {
         let began = Instant::now();
-        match clients
-            .publisher
-            .publish(within(secs(20), request.clone()))
-            .await
-        {
+        grpc.ready().await.expect("the channel is open");
+        let request = within(secs(20), Arc::clone(&request));
+        let path = PathAndQuery::from_static(PublishRequest::PATH);
+        match grpc.unary(request, path, AnyCodec).await {
             Ok(_) => {
                 counts.confirmed.fetch_add(FRAME_MESSAGES as u64, Relaxed);
                 counts.called.fetch_add(FRAME_MESSAGES as u64, Relaxed);
@@ -525,7 +538,7 @@ async fn call(mut clients: Clients, counts: Arc<Counts>, caller: ClientKind) {
                     return counts.trouble(what).await;
                 };
                 sleep(match caller {
-                    ClientKind::Load => told,
+                    ClientKind::Base | ClientKind::Excess => told,
                     ClientKind::Probe => PROBE_PAUSE,
                 })
                 .await;
