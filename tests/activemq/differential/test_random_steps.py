@@ -106,7 +106,8 @@ def test_random_steps(connect, original, name, round):
         expected, source = getattr(theirs, step)(*arguments), arguments[0]
         if step == "receive" and result and expected and int(result) < int(expected) and source in ours.queues:
             # A listed difference: ActiveMQ delivers returned messages first, and we the oldest. The sides part here.
-            assert theirs.workers[source].last.getJMSRedelivered()
+            # Its `JMSRedelivered` cannot tell: it stays false if the closed consumer had acknowledged its last message.
+            assert ("receive", source, expected) in done
             assert ours.unfinished(source) == theirs.unfinished(source)
             break
         assert result == expected, "\n".join(map(str, done))
