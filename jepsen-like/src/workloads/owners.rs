@@ -34,34 +34,43 @@ async fn come_and_go(mut client: Client, name: usize) {
             delete_queue(&mut client, queue).await;
         }
         // It is refused while the other tenant has a queue.
-        let name = client.namespace.clone();
-        rpc!(
-            client,
-            topology.delete_namespace,
-            DeleteNamespaceRequest { name }
-        );
+        delete_namespace(&mut client).await;
     }
 }
 
 /// Makes one attempt. It is refused if the other shard has the name.
 async fn create_namespace(client: &mut Client) {
-    let name = client.namespace.clone();
-    client.shard = Shard(client.rng.random_range(0..client.context.shards));
-    if client.shard == Shard::MAIN && client.rng.random() {
+    let shard = Shard(client.rng.random_range(0..client.context.shards));
+    if shard == Shard::MAIN && client.rng.random() {
         let request = CreateNamespaceRequest {
-            name,
+            name: client.namespace.clone(),
             ..CreateNamespaceRequest::default()
         };
         // Its answer names no shard.
         rpc!(client, topology.create_namespace, request);
         return;
     }
+    place_namespace(client, shard).await;
+}
+
+async fn place_namespace(client: &mut Client, shard: Shard) {
+    let name = client.namespace.clone();
+    client.shard = shard;
     let request = PlaceNamespaceRequest {
         name: name.clone(),
-        shard: client.shard.name().to_owned(),
+        shard: shard.name().to_owned(),
     };
     let call = rpc!(client, cluster.place_namespace, request);
     client.record(&call, Action::Place { namespace: name });
+}
+
+async fn delete_namespace(client: &mut Client) {
+    let name = client.namespace.clone();
+    rpc!(
+        client,
+        topology.delete_namespace,
+        DeleteNamespaceRequest { name }
+    );
 }
 
 /// Returns false if the namespace is not there.
@@ -87,18 +96,37 @@ async fn work(client: &mut Client, queue: &'static str) {
         ..Rules::default()
     };
     client.declare(&source, rules);
+    let mut owner = None;
     for _ in 0..3 {
         let batch = Batch::new(client.items(queue, 3));
-        client.publish(&batch).await;
+        let confirmed = client.publish(&batch).await;
+        let stored = confirmed.iter().find(|item| item.id != 0);
+        owner = owner.or(stored.map(|item| Shard::of_message(item.id)));
         client.pace(30).await;
     }
     while client.is_running() {
         let leases = client.receive(&source, 10).await;
         client.settle(&source, &leases, acknowledge).await;
+        if trimmed_if_empty(client, &source).await.is_ok() {
+            return try_to_move(client, &source, owner).await;
+        }
+    }
+}
+
+/// Tries to delete the namespace and to create it on the other shard, which the drained queue must prevent.
+async fn try_to_move(client: &mut Client, source: &Source, owner: Option<Shard>) {
+    let rival = Shard::all(client.context.shards).find(|it| owner.is_some_and(|own| own != *it));
+    delete_namespace(client).await;
+    // A shard frees a name in the background. If it does so now, the count fails, and the rival is asked again.
+    while client.is_running() {
+        client.pace(30).await;
+        if let Some(rival) = rival {
+            place_namespace(client, rival).await;
+        }
         let start = client.context.now();
-        if let Ok(trimmed) = trimmed_if_empty(client, &source).await {
+        if let Ok(trimmed) = trimmed_if_empty(client, source).await {
             let drained = Action::Drained {
-                queue: queue.to_owned(),
+                queue: source.queue.to_owned(),
                 before: None,
                 trimmed,
             };
